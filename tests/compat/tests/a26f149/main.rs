@@ -3,6 +3,7 @@
 
 mod cluster;
 mod format4;
+mod format5;
 mod released;
 mod released_40c6d41e;
 mod released_be7b15a6;

@@ -40,6 +40,17 @@ pub const FENCES: Sample = Sample("fences");
 /// | `catalogue` | tables of symbols, a frequent class, and long literals beside their subjects. The backups are older |
 pub const FORMAT_4: Sample = Sample("format4");
 
+/// Command format 5, on the topology of [`FORMAT_4`], with an encrypted continuous backup `bucket`,
+/// a record of repairs, and a token with a greatest age.
+///
+/// | entries | content |
+/// | --- | --- |
+/// | 4 to 8 | the database `shop`, with a quota, a level of isolation and a title |
+/// | 10 | a transaction that commits, because another one has written only into another graph |
+/// | 12 | a transaction that conflicts, because another one has written into the graph that it read |
+/// | 13 to 15 | two parts of a failed upload, and their release |
+pub const FORMAT_5: Sample = Sample("format5");
+
 /// The log of a node that was killed: its newest entries are only in the journal. There are no
 /// views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");

@@ -4,6 +4,7 @@ use crate::client::connection::Connection;
 use crate::options::report::Report;
 use anyhow::{Context, Result};
 use beam_wire::LogIndex;
+use beam_wire::command::Release;
 use beam_wire::command::{Command as Entry, Stamp};
 use beam_wire::database::{Envelope, Erasure};
 use beam_wire::message::log;
@@ -94,6 +95,13 @@ fn describe(body: &[u8]) -> String {
 }
 
 fn describe_command(body: &[u8]) -> String {
+    if let Some(Release { id, .. }) = Release::of(body) {
+        return format!(
+            "release of the parts of transaction {:032x} created at {}",
+            id.random, id.born
+        );
+    }
+
     match Entry::decode(body) {
         Ok(Entry::Genesis(g)) => format!(
             "genesis of {} epoch {}: format {}, 2^{} slots, window {}",
