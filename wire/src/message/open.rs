@@ -43,7 +43,7 @@ impl TransactionKey {
 #[easy_ext::ext(TransactionKeyInternals)]
 pub impl TransactionKey {
     /// The key of a transaction that an api node begins at a recent version.
-    fn new(node: Name, began: Version, secret: u128) -> TransactionKey {
+    fn new(node: Name, began: Version, secret: u128) -> Self {
         TransactionKey { node, began, secret }
     }
 

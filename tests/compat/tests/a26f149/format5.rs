@@ -4,6 +4,7 @@
 use crate::cluster::Home;
 use crate::restore_bucket;
 use crate::stored::{FORMAT_4, FORMAT_5};
+use beam_testbed::output::succeeds;
 use serde_json::Value;
 
 #[test]
@@ -58,7 +59,7 @@ fn assert_content(home: &beam_testbed::Home) {
     FORMAT_5.assert_complete(home, "latest");
     FORMAT_5.assert_rows_of(home, "shop", "latest", "shop.tsv.zst");
     for (setting, value) in [("quota", "20"), ("isolation", "snapshot"), ("title", "The shop")] {
-        let found = home.succeeds(&["config", "get", setting, "--database", "shop"]);
+        let found = succeeds(&home.run(&["config", "get", setting, "--database", "shop"]));
         assert!(found.contains(value), "{setting} is {found}");
     }
 }

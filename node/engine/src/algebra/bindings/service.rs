@@ -87,7 +87,7 @@ impl Substitution<'_> {
         let mut children = Vec::new();
         match node {
             Child::Variable(variable) if self.bound.contains_key(variable) => {
-                drop(places.counts.insert(variable, 1))
+                places.counts.insert(variable, 1);
             }
             Child::Variable(_) => {}
             Child::Expression(expression) => expression.children(&mut |child| children.push(child)),
