@@ -306,7 +306,7 @@ mod tests {
     use beam_certs::{Authority, days};
     use beam_wire::{ClientRole, Identity};
 
-    const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../topology.toml");
+    const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../topology.toml");
 
     /// A directory with the certificate of the client `admin`.
     fn certs() -> tempfile::TempDir {
