@@ -3,6 +3,7 @@
 mod config;
 mod kind;
 
+use beam_wire::internal::CallErrorInternals;
 pub use config::ConfigError;
 pub use kind::ErrorKind;
 

@@ -9,6 +9,7 @@ use crate::error::{ClientError, time_limit};
 use crate::reach::Changes;
 use crate::report::Notice;
 use crate::statement::Statement;
+use beam_wire::internal::CallErrorInternals;
 use beam_wire::internal::CallerInternals;
 use beam_wire::internal::PeerInternals;
 use beam_wire::message::condition::ApiVersion;

@@ -17,6 +17,7 @@ use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
+use beam_wire::internal::CallErrorInternals;
 use beam_wire::internal::PeerInternals;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::message::tagged::Encoded;

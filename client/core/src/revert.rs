@@ -8,6 +8,7 @@ use crate::error::ClientError;
 use crate::history::ended_early;
 use crate::reach::Changes;
 use beam_wire::failure::Panics;
+use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::history::{ApiRevert, Revert, RevertReply, Reverted};
 use beam_wire::message::loads::LoadId;
 use beam_wire::message::request::{RevertOptions, RevertRequest};

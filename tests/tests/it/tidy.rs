@@ -335,7 +335,7 @@ fn the_program_needs_no_simulator() {
     let words = ["env::sim", "SimWorld", "SimDns", "start_paused", "time::pause"];
     assert_none(
         "only tests simulate",
-        violations(&product(), &words, &["wire/env/", "wire/src/env/mod.rs"]),
+        violations(&product(), &words, &["wire/env/", "wire/src/env/mod.rs", "client/src/wire.rs"]),
     );
 }
 

@@ -12,43 +12,45 @@ const PANICKED: &str = " panicked";
 const UNWRITTEN: &str = " before it wrote anything";
 const FENCED: &str = "this cluster is fenced, and refuses writes";
 
-impl CallError {
+/// Methods of [`CallError`] that are not part of the SDK.
+#[easy_ext::ext(CallErrorInternals)]
+pub impl CallError {
     /// The refusal of a write by a cluster that has a successor.
-    pub fn fenced(why: impl std::fmt::Display) -> CallError {
+    fn fenced(why: impl std::fmt::Display) -> CallError {
         CallError::never(Code::Unsupported, format!("{FENCED}, because {why}"))
     }
 
     /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have
     /// come before the fence.
-    pub fn is_fenced(&self) -> bool {
+    fn is_fenced(&self) -> bool {
         self.code == Code::Unsupported && self.message.starts_with(FENCED)
     }
 
     /// The error of a handler that has panicked. Another node has other files, and may succeed.
-    pub fn panicked(call: impl std::fmt::Display) -> CallError {
+    fn panicked(call: impl std::fmt::Display) -> CallError {
         CallError::elsewhere(Code::Internal, format!("{HANDLER}{call}{PANICKED}"))
     }
 
     /// Whether a node has panicked under the call.
-    pub fn is_panic(&self) -> bool {
+    fn is_panic(&self) -> bool {
         self.code == Code::Internal
             && self.message.contains(HANDLER)
             && self.message.contains(PANICKED)
     }
 
     /// Whether the request was given up after its second panic.
-    pub fn is_repeated_panic(&self) -> bool {
+    fn is_repeated_panic(&self) -> bool {
         self.is_panic() && !self.is_retryable()
     }
 
     /// Adds that a panic or a timeout has ended an update before its api node sent a change to the
     /// log.
-    pub fn unwritten(self) -> CallError {
+    fn unwritten(self) -> CallError {
         CallError { message: self.message + UNWRITTEN, ..self }
     }
 
     /// Whether the error is [`CallError::unwritten`].
-    pub fn is_unwritten(&self) -> bool {
+    fn is_unwritten(&self) -> bool {
         matches!(self.code, Code::Internal | Code::Deadline) && self.message.ends_with(UNWRITTEN)
     }
 }

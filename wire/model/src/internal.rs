@@ -7,5 +7,6 @@ pub use crate::command::BuilderInternals;
 pub use crate::command::BulkInternals;
 pub use crate::fact::FactInternals;
 pub use crate::fact::PatternInternals;
+pub use crate::failure::CallErrorInternals;
 pub use crate::settings::IsolationInternals;
 pub use crate::settings::RulesetInternals;

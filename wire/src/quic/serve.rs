@@ -10,6 +10,7 @@ use crate::codec;
 use crate::database::Grant;
 use crate::env::Env;
 use crate::error::{CallError, Code};
+use crate::internal::CallErrorInternals;
 use crate::internal::TasksInternals;
 use crate::message::database::{DatabaseKey, InDatabase};
 use crate::message::hello::Hello;

@@ -19,6 +19,7 @@ use crate::write::{
 use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
 use beam_wire::command::Verdict;
+use beam_wire::internal::CallErrorInternals;
 use beam_wire::internal::IsolationInternals;
 use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::message::api::CommittedReply;

@@ -4,6 +4,7 @@
 
 use beam_remote::log::APPEND_TIMED_OUT;
 use beam_wire::env::Env;
+use beam_wire::internal::CallErrorInternals;
 use beam_wire::internal::TasksInternals;
 use beam_wire::{CallError, Code};
 use futures::FutureExt;

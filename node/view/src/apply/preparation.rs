@@ -153,9 +153,8 @@ impl Preparation {
             return Ok(None);
         }
         let is_cleared = |graph: &TermId| commit.clears.iter().any(|graphs| graphs.matches(graph));
-        let facts = if !self.disturbed_graphs.iter().all(is_cleared)
-            && !is_planted(Bug::StaleDraftAdopted)
-        {
+        let is_stale = !self.disturbed_graphs.iter().all(is_cleared);
+        let facts = if is_stale && !is_planted(Bug::StaleDraftAdopted) {
             return Ok(None);
         } else if self.present_graphs.iter().all(is_cleared) {
             vec![self.new, self.present]
