@@ -177,6 +177,16 @@ fn wrong_credentials_are_named(site: &Site, reader: &str) {
     succeeds(&site.remote(&["query", "ASK {}", "--token-file", "bob.token"]));
     fails(&site.remote(&["update", "CLEAR ALL", "--token-file", "bob.token"]), 5, &["role writer"]);
     fails(&site.remote(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
+    // The refusal of the prefixes is no syntax error.
+    let prefixed = ["query", "ASK { zoo:a ?p ?o }"];
+    fails(
+        &site.remote(&[&prefixed[..], &["--token", "beam_0"]].concat()),
+        5,
+        &["unknown or revoked"],
+    );
+    let elsewhere = site.remote(&[&prefixed[..], &["--database", "typo"]].concat());
+    assert!(text(&elsewhere).contains("typo"), "{}", text(&elsewhere));
+
     let query = ["query", "ASK {}", "--url", &site.url];
     fails(&site.colleague.run(&query), 1, &["is not trusted", "--tls-ca"]);
     fails(

@@ -49,6 +49,9 @@ impl Database for Gateway {
                 Ok(Prefixes::of_database(&json::<Settings>(self, response).await?.prefixes))
             }
             Err(failure) if failure.status.is_some_and(|status| status.is_client_error()) => {
+                // A wrong token or database would otherwise be reported as an undeclared prefix.
+                let url = self.url_at("sparql", &At::recent());
+                self.read(self.query_request(url, "ASK {}".into())).await?;
                 Ok(Prefixes::common())
             }
             Err(failure) => Err(failure.into()),

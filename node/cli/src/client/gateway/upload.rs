@@ -223,7 +223,8 @@ fn unchanged(mut failure: Failure) -> anyhow::Error {
              load fewer files at once, raise --body-mib of the token, or load without --url"
         );
     }
-    if !failure.why.to_lowercase().contains("nothing was changed") {
+    let why = failure.why.to_lowercase();
+    if !why.contains("nothing was changed") && !why.contains("changed nothing") {
         failure.why += ". Nothing was changed";
     }
     failure.into()
