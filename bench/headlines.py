@@ -405,7 +405,7 @@ def parse_options() -> argparse.Namespace:
     add("--full", action="store_true", help="take more turns, and measure WordNet with two partitions too")
     add("--wordnet", type=Path, metavar="DIR", help="the directory with oewn.nt.zst and queries/")
     add("--countries", type=Path, metavar="FILE", help="Natural Earth's countries as GeoJSON")
-    add("--fuseki", type=Path, metavar="DIR", help="the libraries of Fuseki 5, from tests/clients/install.sh")
+    add("--fuseki", type=Path, metavar="DIR", help="the libraries of Fuseki 6, from tests/clients/install.sh")
     add("--bench", type=Path, default=TARGET / "release/beam-bench", metavar="PATH", help="by default the release's")
     add("--output", type=Path, default=TARGET / "headlines", metavar="DIR", help="keeps all figures, as PART.json")
     for name, (program, _, package) in PEERS.items():

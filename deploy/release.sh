@@ -73,7 +73,7 @@ check_tools() {
 
 install_wheel_tools() {
     python3 -m venv "$work/python" || fail "Python's module venv is not installed. On Debian: apt-get install python3-venv"
-    "$work/python/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: hatchling==1.27.0 wheel==0.45.1
+    "$work/python/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: hatchling==1.33.0 wheel==0.48.0
 }
 
 compile() {

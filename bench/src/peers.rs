@@ -20,7 +20,7 @@ pub struct Programs {
     /// Path of `oxigraph` (PyPI: oxigraph)
     #[arg(long)]
     oxigraph: Option<PathBuf>,
-    /// The directory with the libraries of Fuseki 5, which tests/clients/install.sh fetches
+    /// The directory with the libraries of Fuseki 6, which tests/clients/install.sh fetches
     #[arg(long, value_name = "DIR")]
     fuseki: Option<PathBuf>,
 }

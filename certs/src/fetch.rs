@@ -50,7 +50,7 @@ impl Fetcher {
     /// Asks one node after the other, without end.
     async fn run(&self) {
         let mut reported = String::new();
-        for turn in 0.. {
+        for turn in 0..=usize::MAX {
             let left = self.peers.endpoint().tls().not_after.saturating_sub(self.env.unix_time());
             self.env.sleep((left / FETCHES_MIN).clamp(URGENT_INTERVAL, RELOAD_INTERVAL)).await;
             let Some(certificate) = self.fetch(turn).await else { continue };

@@ -330,7 +330,7 @@ pub fn read_number(input: &mut &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use std::collections::BTreeSet;
 
     fn encoded(values: &[u64]) -> Vec<u8> {

@@ -5,7 +5,7 @@ use crate::error::Result;
 use beam_cores::Cores;
 use beam_model::{Fact, LogIndex, Term, TermId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-// Converts each file of a directory to N-Quads beside it, with Apache Jena 5: java ToNQuads.java BASE DIRECTORY
+// Converts each file of a directory to N-Quads beside it, with Apache Jena 6: java ToNQuads.java BASE DIRECTORY
 
 import java.io.OutputStream;
 import java.nio.file.Files;

@@ -1,4 +1,4 @@
-// Validates numbered inputs with Apache Jena 5: java ValidateWithJena.java DIRECTORY COUNT
+// Validates numbered inputs with Apache Jena 6: java ValidateWithJena.java DIRECTORY COUNT
 // For each N, the union of N-data.nt and N-shapes.nt is validated against N-shapes.nt. The report goes to N-report.nt.
 
 import java.io.OutputStream;

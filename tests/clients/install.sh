@@ -9,25 +9,23 @@ cd "$1"
 if command -v python3 >/dev/null; then
     python3 -m venv python >&2
     python/bin/pip install --quiet --disable-pip-version-check 'rdflib[rdf4j]==7.6.*' 'SPARQLWrapper==2.*' 'duckdb==2.*' \
-        'owlrl==7.*' 'pandas>=2' 'pyarrow>=14' 'mcp==2.4.1' 'shapely==2.*' 'pyproj==3.*' >&2
+        'owlrl==7.*' 'pandas==3.*' 'pyarrow==27.*' 'mcp==2.4.1' 'shapely==2.*' 'pyproj==3.*' >&2
     printf 'export BEAM_PYTHON=%q\n' "$PWD/python/bin/python"
 else
     echo "rdflib, SPARQLWrapper, DuckDB, owlrl, shapely and pyproj are not installed: they need python3" >&2
 fi
 
 if command -v npm >/dev/null; then
-    # Comunica 5 needs Node.js 22.19.
-    if printf '%s\n' v22.19 "$(node --version)" | sort -CV; then comunica=5; else comunica=4; fi
     # The date pins the versions of all packages.
-    npm install --prefix . --before 2026-12-22 --no-audit --no-fund --ignore-scripts \
-        @comunica/query-sparql@$comunica @zazuko/yasgui@4 graphdb@3.0.4 oidc-provider@9 eventsource@4 >&2
+    npm install --prefix . --before 2027-01-07 --no-audit --no-fund --ignore-scripts \
+        @comunica/query-sparql@5 @zazuko/yasgui@4 graphdb@3.0.4 oidc-provider@9 eventsource@5 >&2
     printf 'export BEAM_NODE_MODULES=%q\n' "$PWD/node_modules"
 else
     echo "Comunica, YASGUI and oidc-provider are not installed: they need npm" >&2
 fi
 
 if command -v mvn >/dev/null; then
-    keycloak=26.4.7
+    keycloak=26.7.3
     if [[ ! -d keycloak-$keycloak ]]; then
         mvn --quiet --batch-mode dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$keycloak:tar.gz -DoutputDirectory=partial >&2
         tar -xzf partial/keycloak-quarkus-dist-$keycloak.tar.gz -C partial
@@ -36,16 +34,16 @@ if command -v mvn >/dev/null; then
     fi
     printf 'export BEAM_KEYCLOAK=%q\n' "$PWD/keycloak-$keycloak"
 
-    for libraries in jena-5 rdf4j-5; do
+    for libraries in jena-6 rdf4j-5; do
         if ! cmp --silent "$here/$libraries.xml" $libraries/pom.xml; then
             rm -rf $libraries
             mvn --quiet --batch-mode --file "$here/$libraries.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/$libraries" >&2
             cp "$here/$libraries.xml" $libraries/pom.xml
         fi
     done
-    printf 'export BEAM_JENA_5=%q BEAM_RDF4J_5=%q\n' "$PWD/jena-5/*" "$PWD/rdf4j-5/*"
+    printf 'export BEAM_JENA_6=%q BEAM_RDF4J_5=%q\n' "$PWD/jena-6/*" "$PWD/rdf4j-5/*"
 else
-    echo "Keycloak, Jena 5 and RDF4J 5 are not installed: they need Maven" >&2
+    echo "Keycloak, Jena 6 and RDF4J 5 are not installed: they need Maven" >&2
 fi
 
 # Debian has the classes of Jena's commands, but no scripts that start them.

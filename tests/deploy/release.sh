@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a release of $BEAM, and lets the archive, the Debian package and the wheel each serve a file from an empty folder, without Rust.
-# BEAM_ROOTFS, the absolute path of a Debian root directory with python3-venv, makes it install them in a copy of that system, as root.
+# BEAM_ROOTFS, the absolute path of a Debian root directory, makes it install them in a copy of that system, as root.
 # Otherwise it unpacks them here, and runs them with an empty environment and only the program on PATH.
 # shellcheck source=lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -9,14 +9,18 @@ needs cargo curl dpkg-shlibdeps python3
 server=
 clean_up() { [[ -z $server ]] || kill -KILL "$server"; }
 
+python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')
+
 # The user's machine has its files in $home. Here, they are in $work/machine/$home or in $home itself.
 if [[ -n ${BEAM_ROOTFS:-} ]]; then
     [[ $EUID -eq 0 ]] || skip "BEAM_ROOTFS needs root"
     cp -a "$BEAM_ROOTFS" machine
-    home=/home/user files=$work/machine/home/user python=python3 system_path=:/usr/sbin:/usr/bin
+    # Debian's Python is too old for the wheel, so the machine gets a copy of this one.
+    cp -a --parents "${python%/bin/*}" machine
+    home=/home/user files=$work/machine/home/user system_path=:/usr/sbin:/usr/bin
     enter=(chroot "$work/machine")
 else
-    home=$work/user files=$work/user python=$(python3 -c 'import sys; print(sys.executable)') system_path=
+    home=$work/user files=$work/user system_path=
     enter=()
 fi
 mkdir -p "$files"

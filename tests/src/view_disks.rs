@@ -4,7 +4,6 @@ use beam_disk::sim::{SimDisk, SimDiskOptions};
 use beam_disk::{Directory, Disk, DiskSpace};
 use beam_store::Disks;
 use beam_wire::env::Env;
-use redb::StorageBackend;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;

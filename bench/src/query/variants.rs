@@ -4,7 +4,7 @@
 use anyhow::Result;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spargebra::algebra::{GraphPattern as P, PropertyPathExpression};
 use spargebra::term::{GroundTerm, TermPattern, TriplePattern, Variable};
 use spargebra::{Query, SparqlParser};

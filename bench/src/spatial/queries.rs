@@ -3,7 +3,7 @@
 use super::world::{EX, GEO, World, any_point, latitude_at};
 use crate::facts::mix;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The expected rows of a small window or radius.
 pub const FEW: u32 = 100;

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::Deserialize;
 use std::fs::File;
 use std::io::{BufWriter, Write};

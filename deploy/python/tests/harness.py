@@ -3,8 +3,6 @@
 BEAM names the program. `tests/clients/python.sh` runs all tests, and `python -m unittest` in this directory does with PYTHONPATH=../src.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools
@@ -23,12 +21,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 import beam_rdf
-
-T = TypeVar("T")
 
 BEAM = os.environ.get("BEAM") or str(Path(__file__).parents[3] / "target/debug/beam")
 PATIENCE_SECONDS = 120
@@ -70,7 +65,7 @@ def numbers(digits: int) -> str:
     return "SELECT * {" + "".join(f"VALUES ?d{n} {{ 0 1 2 3 4 5 6 7 8 9 }} " for n in range(digits)) + "}"
 
 
-def eventually(what: str, look: Callable[[], T | None]) -> T:
+def eventually[T](what: str, look: Callable[[], T | None]) -> T:
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not (found := look()):
         assert time.monotonic() < deadline, f"timed out until {what}"

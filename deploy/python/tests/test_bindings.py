@@ -1,7 +1,5 @@
 """Bindings that would silently do something else, and bindings with many values."""
 
-from __future__ import annotations
-
 import json
 import math
 import unittest

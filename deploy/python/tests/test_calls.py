@@ -1,7 +1,5 @@
 """Queries, updates and loads while nothing fails."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import math

@@ -1,7 +1,5 @@
 """The change feed."""
 
-from __future__ import annotations
-
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 

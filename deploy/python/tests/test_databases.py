@@ -1,7 +1,5 @@
 """Listing, creating and dropping databases."""
 
-from __future__ import annotations
-
 import unittest
 import uuid
 from urllib.parse import parse_qs

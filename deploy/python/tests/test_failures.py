@@ -1,7 +1,5 @@
 """Gateways that are killed or frozen, answers that are lost, and results that are cut off."""
 
-from __future__ import annotations
-
 import io
 import signal
 import threading

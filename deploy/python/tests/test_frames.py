@@ -1,14 +1,12 @@
 """Data frames: their types, and their values compared with those of rows."""
 
-from __future__ import annotations
-
 import math
 import os
 import pickle
 import random
 import unittest
 from collections.abc import Callable, Iterator
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from typing import Any
 
@@ -34,7 +32,7 @@ def column(terms: str) -> Result:
 
 
 def utc(text: str) -> datetime:
-    return datetime.fromisoformat(text).replace(tzinfo=timezone.utc)
+    return datetime.fromisoformat(text).replace(tzinfo=UTC)
 
 
 class Types(unittest.TestCase):

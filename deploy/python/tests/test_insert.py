@@ -1,12 +1,10 @@
 """Rows and data frames as facts."""
 
-from __future__ import annotations
-
 import math
 import unittest
 import uuid
 import warnings
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -197,7 +195,7 @@ class Cells(Case):
     def test_a_mistake_is_named_and_nothing_is_sent(self) -> None:
         proxy = Proxy(self)
         db = beam_rdf.connect(proxy.url)
-        noon = datetime(2020, 1, 2, 12, tzinfo=timezone.utc)
+        noon = datetime(2020, 1, 2, 12, tzinfo=UTC)
         evil = "urn:a> <urn:b> 1 . #"
         cases: list[tuple[type[Exception], str, dict[str, Any]]] = [
             (ValueError, "`subject` names the column 'id'", {"subject": "id"}),

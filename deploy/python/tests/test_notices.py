@@ -1,7 +1,5 @@
 """An answer that lacks rows for their geometries gives a warning."""
 
-from __future__ import annotations
-
 import unittest
 
 from beam_rdf import BeamWarning

@@ -1,7 +1,5 @@
 """Patches, as text and as facts."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import tempfile

@@ -1,7 +1,5 @@
 """The life of a database that `serve` starts."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

@@ -1,7 +1,5 @@
 """Transactions over several requests."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 import io

@@ -58,7 +58,7 @@ impl Team<'_> {
             |helpers: usize| (helpers < self.cores.cores_for_helpers()).then_some(helpers + 1);
         self.cores
             .helpers
-            .fetch_update(Relaxed, Relaxed, one_more)
+            .try_update(Relaxed, Relaxed, one_more)
             .ok()
             .map(|_| Counted(&self.cores.helpers))
     }

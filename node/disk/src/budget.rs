@@ -53,7 +53,7 @@ impl Share {
             return false;
         }
         let within_half = |used: u64| Some(used + bytes).filter(|used| *used <= room_after);
-        let is_granted = self.budget.used_bytes.fetch_update(Relaxed, Relaxed, within_half).is_ok();
+        let is_granted = self.budget.used_bytes.try_update(Relaxed, Relaxed, within_half).is_ok();
         if is_granted {
             self.bytes += bytes;
         }

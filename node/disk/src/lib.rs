@@ -10,20 +10,21 @@
 //! of a file.
 
 pub mod budget;
+mod file;
 mod plain;
 pub mod private;
 pub mod sim;
 mod unavailable;
 
+pub use file::DiskFile;
 pub use unavailable::open_or_unavailable;
 
 use futures::future::BoxFuture;
 use plain::PlainFile;
-use redb::{BackendError, StorageBackend};
+use redb::backends::FileBackend;
 use std::fmt::{self, Debug};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::ops::{Bound, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -76,31 +77,6 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// Waits until all earlier syncs are complete. On a real disk this is immediate, because a sync
     /// blocks. In simulation a sync returns at once, and this waits for its virtual duration.
     fn settled(&self) -> BoxFuture<'_, io::Result<()>>;
-}
-
-/// An open file, as redb expects it.
-#[derive(Debug)]
-pub struct DiskFile {
-    backend: Box<dyn StorageBackend>,
-    /// The same file, if it is a plain one.
-    plain: Option<PlainFile>,
-}
-
-impl DiskFile {
-    pub fn new(file: impl StorageBackend) -> Self {
-        Self { backend: Box::new(file), plain: None }
-    }
-
-    /// Has the disk read some ranges at once, which are needed next. If the first one is in memory,
-    /// the others are taken to be there, too.
-    pub fn prefetch(&self, mut ranges: impl Iterator<Item = Range<u64>>) {
-        let Some((file, first)) = self.plain.as_ref().zip(ranges.next()) else { return };
-        if !file.read_cached(first.start, &mut [0]) {
-            beam_wire::env::off_network(|| {
-                [first].into_iter().chain(ranges).for_each(|bytes| file.prefetch(bytes))
-            });
-        }
-    }
 }
 
 /// A real directory. While it is open no other process can open it.
@@ -170,11 +146,9 @@ impl Directory {
     fn file(&self, name: &str, options: &OpenOptions) -> io::Result<DiskFile> {
         let file = self.at(name, options.open(self.path.join(name)))?;
         if self.files != Files::ForRedb {
-            let file = PlainFile(Arc::new(file));
-            return Ok(DiskFile { backend: Box::new(file.clone()), plain: Some(file) });
+            return Ok(DiskFile::plain(PlainFile(Arc::new(file))));
         }
-        let backend = redb::backends::FileBackend::new(file).map_err(io::Error::other)?;
-        Ok(DiskFile::new(backend))
+        Ok(DiskFile::new(FileBackend::new(file)))
     }
 }
 
@@ -257,57 +231,6 @@ impl Disk for Directory {
 
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
-    }
-}
-
-impl StorageBackend for DiskFile {
-    fn len(&self) -> io::Result<u64> {
-        self.backend.len()
-    }
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        // Handing the network over to another thread takes longer than a read from memory.
-        if self.plain.as_ref().is_some_and(|file| file.read_cached(offset, out)) {
-            return Ok(());
-        }
-        beam_wire::env::off_network(|| self.backend.read(offset, out))
-    }
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.backend.set_len(len)
-    }
-    /// After a failed sync, written data may be lost without a later sync failing too. So its error
-    /// is never treated as a full disk, from which the log recovers.
-    fn sync_data(&self) -> io::Result<()> {
-        self.backend
-            .sync_data()
-            .map_err(|e| io::Error::other(format!("sync failed, written data may be lost: {e}")))
-    }
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.backend.write(offset, data)
-    }
-    fn close(&self) -> io::Result<()> {
-        self.backend.close()
-    }
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.backend.try_lock_range(start, end)
-    }
-    fn try_lock_shared_range(
-        &self,
-        start: Bound<u64>,
-        end: Bound<u64>,
-    ) -> Result<bool, BackendError> {
-        self.backend.try_lock_shared_range(start, end)
-    }
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.backend.lock_range(start, end)
-    }
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.backend.lock_shared_range(start, end)
-    }
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.backend.unlock_range(start, end)
-    }
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.backend.query_lock_range(start, end)
     }
 }
 

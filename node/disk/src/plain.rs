@@ -1,6 +1,6 @@
 //! A file without the locks that redb takes, and whose cached bytes can be read without waiting.
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -43,31 +43,30 @@ impl PlainFile {
 }
 
 impl StorageBackend for PlainFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.metadata()?.len())
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read_exact_at(out, offset)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(self.0.read_exact_at(out, offset)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.0.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.0.sync_data()?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write_all_at(data, offset)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.0.write_all_at(data, offset)?)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::{Directory, Disk};
-    use redb::StorageBackend;
 
     #[test]
     fn bytes_are_the_same_from_the_cache_and_from_the_disk() {

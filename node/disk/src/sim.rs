@@ -12,7 +12,7 @@ pub use state::Loss;
 use crate::{Disk, DiskFile, DiskSpace};
 use beam_wire::env::Env;
 use futures::future::BoxFuture;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use state::{Content, DirectoryEntry, Names, Op, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -411,36 +411,35 @@ impl SimFile {
 }
 
 impl StorageBackend for SimFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state()?.files[&self.file].live.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let mut state = self.state()?;
         if let Some(rest) = state.failing_reads.checked_sub(1) {
             state.failing_reads = rest;
-            return Err(io::Error::other("this disk's reads fail"));
+            return Err(io::Error::other("this disk's reads fail").into());
         }
         let (live, at) = (&state.files[&self.file].live, offset as usize);
-        out.copy_from_slice(live.get(at..at + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?);
+        let found = live.get(at..at + out.len());
+        out.copy_from_slice(found.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.change(Op::SetLen { file: self.file, len }, len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.change(Op::SetLen { file: self.file, len }, len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut state = self.state()?;
         state.operate()?;
-        self.disk.sync(&mut state, DirectoryEntry::File(self.file))
+        Ok(self.disk.sync(&mut state, DirectoryEntry::File(self.file))?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.change(
-            Op::Write { file: self.file, at: offset, data: data.to_vec() },
-            offset + data.len() as u64,
-        )
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        let write = Op::Write { file: self.file, at: offset, data: data.to_vec() };
+        Ok(self.change(write, offset + data.len() as u64)?)
     }
 }
 

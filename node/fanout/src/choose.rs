@@ -124,7 +124,7 @@ fn expected_us(candidate: &Candidate) -> u128 {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng};
+    use rand::{Rng, RngExt, SeedableRng};
 
     /// A healthy view of our own datacenter, after a change.
     pub fn candidate(name: &str, change: impl FnOnce(&mut Candidate)) -> Candidate {

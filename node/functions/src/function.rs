@@ -17,7 +17,7 @@ use std::ops::RangeInclusive;
 const CALL_STEPS: usize = 50;
 
 /// The values of the arguments of a call.
-pub type Arguments<'a> = SmallVec<[Cell<'a>; 2]>;
+pub type Arguments<'a> = SmallVec<Cell<'a>, 2>;
 
 /// A function that queries can call. Functions are equal if their names are.
 pub struct Function {

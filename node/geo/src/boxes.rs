@@ -211,14 +211,14 @@ impl BoxTree {
 
     /// The inverse of [`BoxTree::encode`]; none if the bytes end inside of a box.
     pub fn decode(bytes: &[u8]) -> Option<BoxTree> {
-        let item = |item: &[u8]| {
+        let item = |item: &[u8; ITEM_BYTES]| {
             let number = |i: usize| {
                 u32::from_le_bytes([item[4 * i], item[4 * i + 1], item[4 * i + 2], item[4 * i + 3]])
             };
             (Bounds::from_bits([0, 1, 2, 3].map(number)), number(4))
         };
-        let items = bytes.chunks_exact(ITEM_BYTES);
-        items.remainder().is_empty().then(|| BoxTree::of_sorted(items.map(item)))
+        let (items, rest) = bytes.as_chunks();
+        rest.is_empty().then(|| BoxTree::of_sorted(items.iter().map(item)))
     }
 }
 
@@ -289,7 +289,7 @@ static STEPS: [u16; 1024] = {
 mod tests {
     use super::*;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn boxes_are_rounded_outwards() {

@@ -1,7 +1,7 @@
 //! Resolves relative IRIs as RFC 3986, section 5.2, says. Nothing here checks that an IRI is valid.
 //!
-//! `oxiri` does those checks. Its own resolution keeps the dot segments of the base, and those of a
-//! reference that begins with `//`.
+//! `oxiri` does those checks. It resolves only valid IRIs, and Beam repairs an IRI of a file after
+//! it is resolved.
 
 #![deny(missing_docs)]
 

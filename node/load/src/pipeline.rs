@@ -38,6 +38,7 @@ pub struct History<'a> {
 
 /// Writes each batch as one transaction. `progress` is called after each acknowledged one. If a
 /// batch can't be read, those before it are still written.
+#[expect(clippy::result_large_err, reason = "a load returns once")]
 pub async fn load(
     client: &Client,
     batches: Batches,
@@ -53,6 +54,7 @@ pub async fn load(
 }
 
 /// As [`load`], and reports how far the load is.
+#[expect(clippy::result_large_err, reason = "a load returns once")]
 pub async fn load_with(
     client: &Client,
     history: Option<History<'_>>,

@@ -12,7 +12,7 @@ use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use openraft_rt::{AsyncRuntime, OptionalSend, OptionalSync, watch};
 use openraft_rt_tokio as tokio_rt;
-use rand10::{TryRng, rand_core::Rng};
+use rand::{Rng, TryRng};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::Future;

@@ -41,7 +41,7 @@ pub fn reifier(triple: &[Term; 3]) -> Result<Term, String> {
 /// term, because it shows RDF 1.2.
 pub(crate) fn replace_quoted([subject, predicate, object]: &mut [Term; 3]) -> Result<(), String> {
     let stays = is_reifies(predicate) && object.check().is_ok();
-    for term in [Some(subject), Some(object).filter(|_| !stays)].into_iter().flatten() {
+    for term in [Some(subject), (!stays).then_some(object)].into_iter().flatten() {
         if let Term::Triple(triple) = term {
             *term = reifier(triple)?;
         }

@@ -70,7 +70,7 @@ const FUNCTIONS: [F; 55] = [
 /// Converts a query.
 pub fn query(query: &Query) -> spargebra::Query {
     let dataset = query.dataset.as_ref().map(dataset);
-    let base_iri = query.base.as_deref().cloned();
+    let base_iri = query.base.as_ref().map(|base| base.parse().expect("a base is an IRI"));
     let pattern = pattern(&query.pattern);
     match &query.form {
         Form::Select => spargebra::Query::Select { dataset, pattern, base_iri },

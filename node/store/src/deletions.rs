@@ -26,7 +26,7 @@ pub(super) struct Clears {
     pub named: MapS<u32, LogIndex>,
     /// The local ids of the system graphs that `all_named` has spared, and that were not cleared
     /// since.
-    pub spared: SmallVec<[u32; 2]>,
+    pub spared: SmallVec<u32, 2>,
     /// The first and the last of all these indexes.
     pub span: Option<[LogIndex; 2]>,
     /// About how many facts of the layer they have deleted.
@@ -178,7 +178,7 @@ pub struct Deletions {
     /// The local id of the default graph, if the layer has it.
     default_graph: Option<u64>,
     /// The files that have tombstones for the table.
-    files: SmallVec<[Arc<Tombstones>; 4]>,
+    files: SmallVec<Arc<Tombstones>, 4>,
     /// The lifetimes of the table's rows, with these deletions.
     lifetimes: Lifetimes,
 }

@@ -9,7 +9,6 @@ use super::files::{FileRecord, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_b
 use super::store::Store;
 use beam_disk::DiskFile;
 use beam_wire::message::view::FileHashes;
-use redb::StorageBackend;
 use std::sync::Arc;
 
 const SUFFIX: &str = ".download";

@@ -11,7 +11,6 @@ use beam_disk::{Disk, DiskFile};
 use beam_segments::{Memory, Pieces, ReadAt, Segment, SegmentError, Tombstones};
 use beam_wire::message::view::FileHashes;
 use beam_wire::probe::{Bug, is_planted};
-use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

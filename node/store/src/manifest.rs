@@ -16,7 +16,6 @@ use super::store::{Store, lock};
 use super::whole::{Notes, Whole};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, codec};
-use redb::StorageBackend;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::atomic::Ordering;

@@ -12,7 +12,7 @@ use beam_wire::env::Size;
 use beam_wire::{Fact, LogIndex};
 use smallvec::SmallVec;
 
-type Orders = SmallVec<[Order; 4]>;
+type Orders = SmallVec<Order, 4>;
 
 /// The deletion of a fact's live row in some orders.
 #[derive(Clone, Copy)]

@@ -21,7 +21,7 @@ use beam_wire::env::Sizes;
 use beam_wire::env::sim::seeds;
 use futures::future::{join_all, try_join_all};
 use oxrdf::Quad;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::cell::Cell;
 use std::ops::Range;

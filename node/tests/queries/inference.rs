@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, rows, select};
 use beam_client::{Builder, GraphSet, Inference, Position, Scope, Statement, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 
 /// Replaces each `%` by a digit below a limit.
 pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {

@@ -9,7 +9,7 @@ use beam_wire::env::{Size, Sizes};
 use oxrdf::{GraphNameRef, QuadRef};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// These use the same lists and counters in each round.
 const REPEATED: [&str; 3] = [
@@ -44,7 +44,7 @@ fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versio
                     .collect();
             }
             let count = chance.random_range(1..6);
-            for fact in toggled.choose_multiple(&mut chance, count) {
+            for fact in toggled.sample(&mut chance, count) {
                 if !facts.remove(fact) {
                     facts.insert(fact);
                 }

@@ -10,7 +10,7 @@ use beam_wire::env::sim::amount;
 use beam_wire::env::{Size, Sizes};
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term, Triple};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 
 /// Nodes with links, a number and a long text. Node 0 and the number 0 are frequent objects, if

@@ -5,7 +5,7 @@ use beam_client::{Analyzer, GraphSet, Position, SETTINGS_GRAPH, Scope, Statement
 use beam_engine::testing::{Database, Memory, convert};
 use beam_testbed::eventually;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 const WORDS: [&str; 12] = [
     "river",

@@ -10,7 +10,7 @@ use beam_wire::env::Sizes;
 use beam_wire::env::sim::amount;
 use beam_wire::shacl::SH;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 const TARGETS: [&str; 7] = [
     "sh:targetClass :C%",

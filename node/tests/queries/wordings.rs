@@ -10,7 +10,7 @@ use beam_wire::message::query::Operator;
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const SUBJECTS: usize = 4000;
 const HUB_VALUES: i64 = 100;

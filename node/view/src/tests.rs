@@ -18,7 +18,7 @@ use beam_wire::message::view::Served;
 use beam_wire::{Code, DatabaseId, Fact, LogIndex, Range, Space, TermId, TransactionId};
 use proptest::prelude::*;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

@@ -211,8 +211,7 @@ fn with_query(url: &str, text: &str) -> Result<Url, WebError> {
 /// # Errors
 /// If TLS cannot be set up.
 pub fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
-    // It fails only if there is a provider already.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    beam_wire::env::install_crypto_provider();
     let agent = concat!("Beam/", env!("CARGO_PKG_VERSION"));
     let builder =
         || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));

@@ -6,13 +6,10 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 DATACENTERS = ["va", "or", "ie"]
 PATIENCE_SECONDS = 240
-
-Result = TypeVar("Result")
 
 
 class Failure(Exception):
@@ -24,7 +21,7 @@ def expect(is_right: bool, problem: str) -> None:
         raise Failure(problem)
 
 
-def eventually(check: Callable[[], Result]) -> Result:
+def eventually[Result](check: Callable[[], Result]) -> Result:
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:

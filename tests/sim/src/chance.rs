@@ -3,7 +3,7 @@
 //! Each event and each client has its own. So leaving one event out does not change what the others
 //! draw.
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::cell::RefCell;
 use std::ops::RangeInclusive;

@@ -1,6 +1,7 @@
 //! Random numbers, from the operating system or from a seed.
 
-use rand::{RngCore, SeedableRng};
+use rand::rngs::SysRng;
+use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 use std::sync::{Arc, Mutex};
 
@@ -18,7 +19,8 @@ impl std::fmt::Debug for RandomSource {
 
 impl RandomSource {
     pub(super) fn from_os() -> Self {
-        RandomSource { stream: Arc::new(Mutex::new(ChaCha20Rng::from_os_rng())) }
+        let stream = ChaCha20Rng::try_from_rng(&mut SysRng).expect("the system has random numbers");
+        RandomSource { stream: Arc::new(Mutex::new(stream)) }
     }
 
     #[cfg(feature = "sim")]

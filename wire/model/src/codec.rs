@@ -2,7 +2,9 @@
 
 use bytes::BytesMut;
 use postcard::ser_flavors::Flavor;
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::convert::Infallible;
 
 /// The bytes are not a valid message of the expected type.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +30,7 @@ pub enum DecodeError {
 /// Encodes a message.
 pub fn encode<M: Serialize>(message: &M) -> Vec<u8> {
     // Only a `Serialize` of our own that fails, or a sequence of unknown length, can fail here.
-    postcard::to_stdvec(message).expect("our messages serialize")
+    postcard::to_vec(message).expect("our messages serialize")
 }
 
 /// Encodes a message, and appends it to `into`.
@@ -41,15 +43,17 @@ struct Appender<'a>(&'a mut BytesMut);
 
 impl Flavor for Appender<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.extend_from_slice(&[byte]);
         Ok(())
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         // Most numbers are this short, and a copy of unknown length is a call.
         match *bytes {
             [a] => self.0.extend_from_slice(&[a]),
@@ -60,7 +64,7 @@ impl Flavor for Appender<'_> {
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }
@@ -93,8 +97,21 @@ pub fn take<M: DeserializeOwned>(bytes: &[u8]) -> Result<(M, &[u8]), DecodeError
 pub fn take_borrowed<'a, M: Deserialize<'a>>(
     bytes: &'a [u8],
 ) -> Result<(M, &'a [u8]), DecodeError> {
-    postcard::take_from_bytes(bytes)
-        .map_err(|e| DecodeError::Malformed { what: short_name::<M>(), why: e.to_string() })
+    postcard::take_from_bytes(bytes).map_err(|e| DecodeError::Malformed {
+        what: short_name::<M>(),
+        why: describe(&e).to_owned(),
+    })
+}
+
+/// The errors of postcard print only the names of their variants.
+fn describe(error: &DeserializerError<UnexpectedEnd, Infallible>) -> &'static str {
+    use postcard::DecodeError::{BadUtf8, BadVarint, Pop};
+    match error {
+        DeserializerError::Decode(Pop(_)) => "the bytes end too early",
+        DeserializerError::Decode(BadVarint) => "a number is too large for its field",
+        DeserializerError::Decode(BadUtf8) => "a text is not UTF-8",
+        _ => "a field has an unknown or invalid value",
+    }
 }
 
 fn short_name<M>() -> &'static str {
@@ -111,7 +128,10 @@ mod tests {
     fn truncated_and_trailing_bytes_are_rejected() {
         let bytes = encode(&LogIndex(300));
         assert_eq!(decode::<LogIndex>(&bytes), Ok(LogIndex(300)));
-        assert!(matches!(decode::<LogIndex>(&bytes[..1]), Err(DecodeError::Malformed { .. })));
+        assert_eq!(
+            decode::<LogIndex>(&bytes[..1]).unwrap_err().to_string(),
+            "malformed LogIndex: the bytes end too early"
+        );
         let longer = [bytes.as_slice(), &[0]].concat();
         assert_eq!(
             decode::<LogIndex>(&longer),

@@ -95,10 +95,7 @@ impl From<[u8; 32]> for SetHash {
 impl From<SetHash> for [u8; 32] {
     fn from(sum: SetHash) -> [u8; 32] {
         let mut bytes = [0; 32];
-        bytes
-            .chunks_exact_mut(8)
-            .zip(sum.0)
-            .for_each(|(place, lane)| place.copy_from_slice(&lane.to_le_bytes()));
+        bytes.copy_from_slice(sum.0.map(u64::to_le_bytes).as_flattened());
         bytes
     }
 }

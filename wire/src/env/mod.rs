@@ -5,7 +5,6 @@ pub mod dns;
 
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use beam_env::Ended;
-pub use beam_env::off_network;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
 pub use beam_env::{
@@ -14,3 +13,4 @@ pub use beam_env::{
 };
 pub use beam_env::{SHARDS, Sharded};
 pub use beam_env::{files, sockets, tasks, wan};
+pub use beam_env::{install_crypto_provider, off_network};

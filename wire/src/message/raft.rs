@@ -50,25 +50,30 @@ macro_rules! raft_call {
 
 raft_call!(
     /// An ordered stream of append-entries requests, answered in order: pipelined replication.
-    RaftPipe, item = RaftBytes
+    RaftPipe,
+    item = RaftBytes
 );
 raft_call!(
     /// A vote or pre-vote request.
-    RaftVote, item = ()
+    RaftVote,
+    item = ()
 );
 raft_call!(
     /// A Raft snapshot. It has no data, only the truncation point, the epoch and the membership.
     ///
     /// The `Lineage` of the log may follow in the body. If the receiver answers `Invalid`, as some
     /// builds of 0.1.0 do, the sender repeats the snapshot without the lineage.
-    RaftSnapshot, item = ()
+    RaftSnapshot,
+    item = ()
 );
 raft_call!(
     /// Transfers leadership to the receiver.
-    RaftTransfer, item = ()
+    RaftTransfer,
+    item = ()
 );
 raft_call!(
     /// Single append-entries requests outside of the pipe: heartbeats and read-index probes. Also
     /// probes of links.
-    RaftHeartbeat, item = RaftBytes
+    RaftHeartbeat,
+    item = RaftBytes
 );

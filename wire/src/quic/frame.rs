@@ -161,7 +161,7 @@ impl Default for Budget {
 impl Budget {
     fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reserved, FrameError> {
         let take = |left: usize| left.checked_sub(bytes);
-        match self.left_for(bytes).fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {
+        match self.left_for(bytes).try_update(Ordering::Relaxed, Ordering::Relaxed, take) {
             Ok(_) => Ok(Reserved { budget: self.clone(), bytes }),
             Err(_) if is_long(bytes) => Err(FrameError::TooManyLong),
             Err(_) => Err(FrameError::TooMany),

@@ -69,7 +69,7 @@ pub struct Args {
     /// Path of `virtuoso-t` (Debian: virtuoso-opensource-7-bin), with `isql-vt` beside it
     #[arg(long, value_name = "PATH", default_value = "/usr/bin/virtuoso-t")]
     virtuoso: PathBuf,
-    /// Also measure Fuseki 5 with TDB2: the directory with its libraries, which
+    /// Also measure Fuseki 6 with TDB2: the directory with its libraries, which
     /// tests/clients/install.sh fetches
     #[arg(long, value_name = "DIR")]
     fuseki: Option<PathBuf>,

@@ -1,7 +1,5 @@
 """Results as tables of Arrow."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,13 +1,11 @@
 """Checks the bindings of a query or an update against its text."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Union
+from typing import TYPE_CHECKING, Any
 
 from . import _table, _terms, _warnings
 from ._cells import Cells, has_texts_like_iris
@@ -23,7 +21,7 @@ if TYPE_CHECKING:
     import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
     import pyarrow  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-Bindings = Union[Mapping[Any, object], Result, "pandas.DataFrame", "pyarrow.Table"]
+type Bindings = Mapping[Any, object] | Result | pandas.DataFrame | pyarrow.Table
 
 _VARIABLE = re.compile(rf"[?$]?({VARIABLE_NAME})")
 # Shorter names, such as `s` and `o`, all differ by one letter. From the second length on, two typos count as nearly the same.

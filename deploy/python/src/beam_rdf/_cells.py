@@ -3,8 +3,6 @@
 What the caller declares for a column counts first, then the class of a value, and then the metadata of the column.
 """
 
-from __future__ import annotations
-
 import math
 import numbers
 import re

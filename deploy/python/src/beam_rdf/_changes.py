@@ -4,15 +4,13 @@ A feed reads pages, and to follow the database it goes on with server-sent event
 whole changes, and every request begins at that place. So another gateway continues without a gap or a repeat.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import time
 from collections import deque
 from collections.abc import Iterator
 from http import HTTPStatus
-from typing import TYPE_CHECKING
+from typing import Self
 
 from . import _errors, _statement, _version
 from ._errors import AccessError, BeamError, ProtocolError, UnavailableError
@@ -21,9 +19,6 @@ from ._gateway import Broken, Response
 from ._patch import Change, PatchReader
 from ._statement import At
 from ._version import Version
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 _PAGE = "application/rdf-patch"
 _EVENTS = "text/event-stream"

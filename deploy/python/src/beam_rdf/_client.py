@@ -1,7 +1,5 @@
 """The calls of a client."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import numbers
@@ -10,7 +8,7 @@ import uuid
 from collections.abc import Callable, Generator, Hashable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Self
 
 from . import (
     _databases,
@@ -43,11 +41,6 @@ from ._result import Result, Row
 from ._statement import At, Options, Parameters, Statement
 from ._transaction import Isolation, Service, Transaction
 from ._version import Version
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-T = TypeVar("T")
 
 _WITH_COUNTS = {"Prefer": "return=representation"}
 # A query may itself be the reason why its result is cut off, so `transact` gives up at this many.
@@ -137,7 +130,7 @@ class Client:
         max_age: float | timedelta | None = None,
         timeout: float | None = None,
         parameters: Parameters | None = None,
-    ) -> Generator[Row, None, None]:
+    ) -> Generator[Row]:
         """Yields the rows of a query as they arrive, for results that do not fit into memory.
 
         If the result is cut off, the loop raises IncompleteResultError after the rows that have arrived.
@@ -146,7 +139,7 @@ class Client:
         position = _statement.position_fields(at, max_age)
         return _result.stream(self._query(statement, position, timeout, parameters, lambda response: response))
 
-    def _query(
+    def _query[T](
         self,
         statement: Statement,
         position: dict[str, str],
@@ -324,7 +317,7 @@ class Client:
         service = self._gateways.call(describe, Service.read)
         return Transaction(self._gateways, self.database, self._timeout, service, isolation)
 
-    def transact(
+    def transact[T](
         self, work: Callable[[Transaction], T], *, retry_for: float | None = None, isolation: Isolation | None = None
     ) -> T:
         """Calls `work` with a transaction, commits that, and returns what `work` has returned.
@@ -419,7 +412,7 @@ class Client:
         return f"<{type(self).__name__}: database {self.database} at {urls}>"
 
 
-def _finished(result: T) -> T:
+def _finished[T](result: T) -> T:
     """The result is checked, and not the function, because a lambda or a decorator may hide an `async def`."""
     if inspect.iscoroutine(result):
         result.close()

@@ -3,12 +3,10 @@
 This defines the types. `_vectorized` gives the same result for the usual columns, much faster.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -18,7 +16,7 @@ from . import _terms
 from ._terms import IRI, XSD, BlankNode, Literal
 from ._values import to_value
 
-_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
 _NANOSECONDS = re.compile(r"(.*\.[0-9]{6})([0-9]{1,3})0*([-+Z].*)?")
 _INT64 = range(-(2**63), 2**63)
@@ -134,7 +132,7 @@ def _instant(value: Any) -> tuple[int, str | None] | None:
         value = to_value(Literal(parts[1] + (parts[3] or ""), value.datatype)) if value.language is None else value
     if not isinstance(value, datetime):
         return None
-    since_epoch = value.replace(tzinfo=value.tzinfo or timezone.utc) - _EPOCH
+    since_epoch = value.replace(tzinfo=value.tzinfo or UTC) - _EPOCH
     return since_epoch // _MICROSECOND * 1000 + nanoseconds, "UTC" if value.tzinfo else None
 
 

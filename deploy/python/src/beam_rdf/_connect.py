@@ -1,7 +1,5 @@
 """Checks the arguments of a client."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Lists, creates and drops databases, by the routes of Fuseki's administration."""
 
-from __future__ import annotations
-
 import json
 import re
 from urllib.parse import urlencode

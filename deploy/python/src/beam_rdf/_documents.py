@@ -3,8 +3,6 @@
 The whole body is written before it is sent. So a wrong cell sends nothing, and a repeated request has the same bytes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import tempfile
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """The errors of the client, and how an error response of a gateway becomes one of them."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """Adds VALUES to a SPARQL text, because the protocol binds only one term to a variable."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Sends a request to one gateway after the other until it has an answer, and keeps the session."""
 
-from __future__ import annotations
-
 import enum
 import logging
 import math
@@ -14,7 +12,6 @@ import time
 import weakref
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TypeVar
 from urllib.parse import urlencode
 
 from . import _errors, _version
@@ -33,8 +30,6 @@ from ._errors import (
 )
 from ._gateway import Body, Broken, Gateway, Response, Stage
 from ._version import Version
-
-T = TypeVar("T")
 
 LOG = logging.getLogger("beam_rdf")
 
@@ -113,7 +108,7 @@ class Gateways:
         self._has_reached_any = False
         _ALIVE.add(self)
 
-    def call(self, request: Request, read: Callable[[Response], T], retry_for: float | None = None) -> T:
+    def call[T](self, request: Request, read: Callable[[Response], T], retry_for: float | None = None) -> T:
         """Returns what `read` makes of the first successful response. If reading breaks, the request is sent again."""
         if self.is_stopped:
             raise UnavailableError("this database was stopped: call `serve` again")
@@ -125,7 +120,7 @@ class Gateways:
                 raise
             raise _outcome_unknown(request, attempts.doubt, error) from error
 
-    def _call(self, request: Request, read: Callable[[Response], T], attempts: _Attempts, retry_for: float) -> T:
+    def _call[T](self, request: Request, read: Callable[[Response], T], attempts: _Attempts, retry_for: float) -> T:
         for _ in rounds(retry_for):
             for gateway in sorted(attempts.candidates, key=_last_failure):
                 try:
@@ -141,7 +136,7 @@ class Gateways:
                 break
         raise attempts.error()
 
-    def _attempt(self, gateway: Gateway, request: Request, read: Callable[[Response], T]) -> T:
+    def _attempt[T](self, gateway: Gateway, request: Request, read: Callable[[Response], T]) -> T:
         if request.has_bindings and not gateway.is_known_to_bind:
             self._require_bindings(gateway, request)
         target = f"{request.path}?{urlencode(request.parameters)}" if request.parameters else request.path

@@ -1,7 +1,5 @@
 """Several files as the body of one request."""
 
-from __future__ import annotations
-
 import os
 import re
 import uuid

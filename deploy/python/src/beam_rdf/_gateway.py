@@ -6,8 +6,6 @@ A query may take long, so silence alone is no failure. While a gateway is silent
 serves HTTP. A frozen process or a lost datacenter is thus noticed within seconds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 import http.client
@@ -38,8 +36,6 @@ _READ_BYTES = 1 << 18
 _KEEPALIVE = {"TCP_KEEPIDLE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
 
 _NETWORK_ERRORS = (OSError, http.client.HTTPException)
-# These are two classes in Python 3.9.
-_TIMEOUTS = (TimeoutError, socket.timeout)
 
 
 class Stage(enum.Enum):
@@ -119,7 +115,7 @@ class Gateway:
 
     def _exchange(self, connection: _Connection, head: bytes, body: Body | None) -> Response:
         send_error = connection.write_all(head, body.chunks() if body else [])
-        if isinstance(send_error, _TIMEOUTS):
+        if isinstance(send_error, TimeoutError):
             raise Broken(self.url, Stage.UNSENT, send_error) from send_error
 
         # A gateway that refuses a request says why and closes the connection, without reading the rest of the body.
@@ -310,7 +306,7 @@ class _Connection:
             wait = min(2 * wait, _CHECK_AFTER_SECONDS_MAX)
             try:
                 return transfer(buffer)
-            except _TIMEOUTS as error:
+            except TimeoutError as error:
                 # An error number means that the system has given up the connection.
                 if error.errno is not None:
                     raise

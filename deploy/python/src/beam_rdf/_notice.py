@@ -1,7 +1,5 @@
 """The hints that a gateway adds to its response."""
 
-from __future__ import annotations
-
 from . import _warnings
 from ._failover import LOG
 from ._gateway import Response

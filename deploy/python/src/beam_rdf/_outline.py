@@ -3,8 +3,6 @@
 This is no parser. It follows brackets and the positions within triples, and leaves all other mistakes to the gateway.
 """
 
-from __future__ import annotations
-
 import enum
 import functools
 from dataclasses import dataclass, field

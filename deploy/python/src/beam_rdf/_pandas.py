@@ -1,7 +1,5 @@
 """Results as data frames of pandas."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import partial

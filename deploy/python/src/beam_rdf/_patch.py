@@ -1,7 +1,5 @@
 """Reads the RDF Patch of the change feed."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any, NamedTuple

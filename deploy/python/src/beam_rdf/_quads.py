@@ -1,12 +1,10 @@
 """Turns rows into facts, whose terms have the syntax of N-Triples."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Optional, Union
+from typing import Any
 from urllib.parse import quote
 
 from . import _table, _terms, _warnings
@@ -16,10 +14,10 @@ from ._terms import RDF
 
 Rows = Any
 """A data frame, a table of Arrow, a `Result`, or an iterable of dicts or tuples."""
-Predicates = Union[str, Mapping[Any, str]]
-Iris = Union[Mapping[Any, str], Collection[Any]]
+Predicates = str | Mapping[Any, str]
+Iris = Mapping[Any, str] | Collection[Any]
 
-Quad = tuple[str, str, Optional[str], str]
+Quad = tuple[str, str, str | None, str]
 """A subject, a predicate, an object that may be missing, and a graph that is empty for the default graph."""
 
 # The text of so many rows takes a few megabytes, however large the frame is.

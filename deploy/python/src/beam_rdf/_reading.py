@@ -1,16 +1,14 @@
 """The options that say how RDF is read, and what a gateway reports about that."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal, Union
+from typing import Any, Literal
 
 OddTerms = Literal["refuse", "repair", "keep"]
 BlankNodes = Literal["keep", "jena"]
 Literals = Literal["written", "tdb2"]
-Contexts = Mapping[str, Union[str, "os.PathLike[str]"]]
+Contexts = Mapping[str, str | os.PathLike[str]]
 
 
 @dataclass(frozen=True)

@@ -3,8 +3,6 @@
 SPARQL cannot name a stored blank node, so each one is a bound variable.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

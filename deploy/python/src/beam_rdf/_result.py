@@ -1,7 +1,5 @@
 """Results of queries. They arrive as TSV, or as N-Triples for CONSTRUCT and DESCRIBE, and are decoded when they are read."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import re
@@ -177,7 +175,7 @@ def _result_of(response: Response, body: bytes, is_graph: bool) -> Result:
     return Result(_variables(head), lines, version)
 
 
-def stream(response: Response) -> Generator[Row, None, None]:
+def stream(response: Response) -> Generator[Row]:
     """Yields the rows of a response as they arrive."""
     try:
         lines = _without_notice(response.lines())

@@ -1,7 +1,5 @@
 """A database on this machine, for tests and notebooks."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import re

@@ -1,15 +1,13 @@
 """The text of a query or an update, with its parameters, as the body of a request."""
 
-from __future__ import annotations
-
 import math
 import numbers
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
-from typing import Any, Union
+from typing import Any
 from urllib.parse import urlencode
 
 from . import _bindings
@@ -18,8 +16,8 @@ from ._expansion import Expansion
 from ._gateway import Body
 from ._version import Version
 
-Parameters = Mapping[str, Union[str, bool, float, Version, Sequence[str]]]
-At = Union[Version, str, int, datetime, timedelta]
+Parameters = Mapping[str, str | bool | float | Version | Sequence[str]]
+At = Version | str | int | datetime | timedelta
 
 # The gateway's own error for a time limit says more than the client's, so it gets this long to arrive.
 _GRACE_SECONDS = 2.0
@@ -139,7 +137,7 @@ def at_text(at: At) -> str:
     if isinstance(at, datetime):
         if at.utcoffset() is None:
             raise ValueError("a time needs a zone: use, for example, datetime.now(timezone.utc)")
-        return at.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        return at.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
     if isinstance(at, timedelta):
         return f"-{abs(at) // timedelta(milliseconds=1)}ms"
     return str(at)

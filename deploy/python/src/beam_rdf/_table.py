@@ -3,8 +3,6 @@
 A program that has a frame has imported its package, so this module finds pandas and NumPy in `sys.modules`.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Hashable, Iterable, Mapping

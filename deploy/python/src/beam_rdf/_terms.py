@@ -1,16 +1,11 @@
 """RDF terms, and their syntax in N-Triples, in results as TSV, and in RDF Patch."""
 
-from __future__ import annotations
-
 import functools
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Union
+from typing import Self
 
 from ._errors import ProtocolError
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 XSD = "http://www.w3.org/2001/XMLSchema#"
 RDF = "http://www.w3.org/1999/02/22-rdf-syntax-ns#"
@@ -91,7 +86,7 @@ class TripleTerm:
     object: Term
 
 
-Term = Union[IRI, BlankNode, Literal, TripleTerm]
+Term = IRI | BlankNode | Literal | TripleTerm
 
 _TOKEN = re.compile(
     r"""[ \t]*(?:

@@ -1,7 +1,5 @@
 """Splits SPARQL into tokens as Beam does, so that a brace or a `?` in a string, an IRI or a comment is not taken for syntax."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

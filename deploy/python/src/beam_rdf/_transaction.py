@@ -1,7 +1,5 @@
 """Transactions over several requests, by the routes of the RDF4J protocol."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import enum
@@ -9,7 +7,7 @@ import json
 import os
 import threading
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import Any, Literal, Self, get_args
 from urllib.parse import urljoin, urlsplit
 
 from . import (
@@ -38,9 +36,6 @@ from ._reading import BlankNodes, Contexts, Findings, Literals, OddTerms, Readin
 from ._result import Result
 from ._statement import Options, Parameters, Statement
 from ._version import Version
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 _DESCRIPTION = "http://www.w3.org/ns/sparql-service-description#"
 # In the facts of a step, the protocol takes these IRIs for the default graph, and for any term.

@@ -1,7 +1,5 @@
 """RDF as the body of a request that can be sent more than once."""
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import enum
@@ -14,14 +12,14 @@ import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import IO, Any, Union
+from typing import IO, Any
 
 from . import _form
 from ._gateway import Body
 from ._reading import Contexts
 
-Source = Union[str, "os.PathLike[str]", bytes, IO[bytes], IO[str]]
-Paths = Union["list[Any]", "tuple[Any, ...]"]
+Source = str | os.PathLike[str] | bytes | IO[bytes] | IO[str]
+Paths = list[Any] | tuple[Any, ...]
 """Paths of files and directories."""
 
 _CHUNK_BYTES = 1 << 18

@@ -3,15 +3,13 @@
 A literal becomes a value only if it is valid and the value can hold it. Otherwise it stays a `Literal`.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import numbers
 import re
 import sys
 from collections.abc import Callable
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -103,7 +101,7 @@ def _zone(text: str | None) -> timezone | None:
     if text is None:
         return None
     if text == "Z":
-        return timezone.utc
+        return UTC
     offset = timedelta(hours=int(text[1:3]), minutes=int(text[4:]))
     return timezone(-offset if text[0] == "-" else offset)
 
@@ -248,7 +246,7 @@ def _with_valid_zone(value: datetime) -> datetime:
     # pandas' NaT claims to be a datetime.
     if value.isoformat() == "NaT":
         raise ValueError("NaT cannot be an RDF term")
-    return value if _has_valid_zone(value) else value.astimezone(timezone.utc)
+    return value if _has_valid_zone(value) else value.astimezone(UTC)
 
 
 def _has_valid_zone(value: datetime | time) -> bool:

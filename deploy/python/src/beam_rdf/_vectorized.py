@@ -3,8 +3,6 @@
 A column is converted here only if every cell has a form that Arrow reads exactly as `_columns` does. Any other is left to that module.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

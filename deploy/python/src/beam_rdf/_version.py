@@ -1,7 +1,5 @@
 """Versions of a cluster."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

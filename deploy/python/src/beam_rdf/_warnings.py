@@ -1,7 +1,5 @@
 """Warnings about arguments that are probably mistakes, and about rows that are missing."""
 
-from __future__ import annotations
-
 import inspect
 import warnings
 

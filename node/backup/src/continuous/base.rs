@@ -296,6 +296,7 @@ pub fn is_uploaded_since(env: &Env, id: u64, since: Timestamp) -> bool {
 }
 
 /// Adds the node of a view to an error.
+#[expect(clippy::result_large_err, reason = "a base calls this twice for each view")]
 async fn of_node<T>(
     view: &View,
     work: impl Future<Output = Result<T>>,

@@ -17,7 +17,7 @@ use beam_wire::{Epoch, LogIndex, Name, Origin};
 use openraft::EntryPayload;
 use openraft::storage::RaftLogReader;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;

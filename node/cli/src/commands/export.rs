@@ -138,7 +138,7 @@ pub fn run(args: Args) -> Result<()> {
     let written =
         |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
-        let path = Some(args.file.as_path()).filter(|_| !to_stdout);
+        let path = (!to_stdout).then_some(args.file.as_path());
         let mut target =
             ExportOutput::create(format, path, args.graph().is_some()).map_err(written)?;
         let new_bar = || {

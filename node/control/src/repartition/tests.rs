@@ -12,7 +12,7 @@ use beam_wire::message::view::{Instance, Served, ViewInstancesReply, ViewState, 
 use beam_wire::{Epoch, LogIndex, Name, Space};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::error::Error;
 use std::fmt::Write;
 

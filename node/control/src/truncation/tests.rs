@@ -113,7 +113,7 @@ impl goldenscript::Runner for Cluster {
                     (LogIndex(*durable), LogIndex(applied.unwrap_or(*durable)));
                 (status.durable, status.applied, status.committed) = (durable, applied, applied);
                 status.checkpoint = LogIndex(*checkpoint);
-                status.epoch = Some(Epoch(epoch.unwrap_or(3))).filter(|_| applied > LogIndex(0));
+                status.epoch = (applied > LogIndex(0)).then_some(Epoch(epoch.unwrap_or(3)));
                 let view = (name(node), name(datacenter), status);
                 match self.views.iter_mut().find(|known| known.0 == view.0) {
                     Some(known) => *known = view,

@@ -94,7 +94,7 @@ pub fn execute<'a>(
         // A run corrects the estimates, so the expected plan is listed before it.
         let shows_expected = wanted != Wanted::Result && !cx.measures_operators();
         let mut plan = if shows_expected { explain(cx, &compiled).await? } else { Vec::new() };
-        let mut head = Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result);
+        let mut head = (wanted == Wanted::Result).then(|| compiled.shape.clone());
         let mut count = 0;
         let vars = compiled.columns.iter().copied().collect();
         let is_graph = compiled.shape == Shape::Graph;

@@ -10,7 +10,7 @@ use beam_functions::sort_key;
 use oxrdf::{Dataset, GraphName, Quad, Term};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 pub const PREFIXES: &str =
     "PREFIX : <http://example.com/> PREFIX xsd: <http://www.w3.org/2001/XMLSchema#>";

@@ -38,10 +38,10 @@ pub enum Outcome {
 }
 
 pub struct Backtracker {
-    stack: SmallVec<[Undo; 16]>,
+    stack: SmallVec<Undo, 16>,
     /// Bit `(position - base) * forks + number` is set when that fork has been taken at that
     /// position.
-    visited: SmallVec<[u64; 8]>,
+    visited: SmallVec<u64, 8>,
     base: usize,
     instructions_left: usize,
     stack_max: usize,

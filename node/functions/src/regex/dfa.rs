@@ -176,14 +176,14 @@ impl Dfa {
         let after = Side::of(character);
         let words = program.instructions.len().div_ceil(64);
         meter.work(words + addresses.len())?;
-        let mut reached = SmallVec::<[u64; 4]>::new();
+        let mut reached = SmallVec::<u64, 4>::new();
         meter.make_room(&mut reached, words)?;
         reached.resize(words, 0);
-        let mut stack = SmallVec::<[u32; 16]>::new();
+        let mut stack = SmallVec::<u32, 16>::new();
         meter.make_room(&mut stack, addresses.len() + 1)?;
-        stack.extend_from_slice(addresses);
+        stack.extend(addresses.iter());
         stack.push(0);
-        let mut targets = SmallVec::<[u32; 16]>::new();
+        let mut targets = SmallVec::<u32, 16>::new();
         while let Some(address) = stack.pop() {
             meter.work(2 * INSTRUCTION_STEPS)?;
             let word = &mut reached[address as usize / 64];

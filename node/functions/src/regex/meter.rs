@@ -3,7 +3,7 @@
 use crate::budget::{Budget, Error, Stopped};
 use crate::library::texts::SEARCH_STEPS;
 use memchr::memmem::Finder;
-use smallvec::{Array, SmallVec};
+use smallvec::SmallVec;
 
 /// Portions of work double from the first to the largest, so that a short call asks for little, and
 /// a long one seldom.
@@ -77,18 +77,22 @@ impl<'b> Meter<'b> {
 
     /// Makes room for more elements in a vector of scratch memory.
     #[inline]
-    pub fn make_room<A: Array>(
+    pub fn make_room<T, const N: usize>(
         &mut self,
-        vector: &mut SmallVec<A>,
+        vector: &mut SmallVec<T, N>,
         more: usize,
     ) -> Result<(), Error> {
         if more > vector.capacity() - vector.len() { self.grow(vector, more) } else { Ok(()) }
     }
 
     #[cold]
-    fn grow<A: Array>(&mut self, vector: &mut SmallVec<A>, more: usize) -> Result<(), Error> {
+    fn grow<T, const N: usize>(
+        &mut self,
+        vector: &mut SmallVec<T, N>,
+        more: usize,
+    ) -> Result<(), Error> {
         let capacity = (vector.len() + more).max(vector.capacity() * 2);
-        let bytes = capacity * size_of::<A::Item>();
+        let bytes = capacity * size_of::<T>();
         if bytes > SCRATCH_BYTES_MAX {
             return Err(Error::TooLarge(format!(
                 "a regular expression needs more than {} MiB for this text; use fewer groups and \
@@ -105,10 +109,10 @@ impl<'b> Meter<'b> {
 
     /// Appends to a vector of scratch memory.
     #[inline]
-    pub fn push<A: Array>(
+    pub fn push<T, const N: usize>(
         &mut self,
-        vector: &mut SmallVec<A>,
-        element: A::Item,
+        vector: &mut SmallVec<T, N>,
+        element: T,
     ) -> Result<(), Error> {
         self.make_room(vector, 1)?;
         vector.push(element);

@@ -64,7 +64,7 @@ pub fn find(
 
 /// For each thread, the address of an instruction that reads a character or ends the match, and
 /// then its slots.
-type Threads = SmallVec<[u32; 32]>;
+type Threads = SmallVec<u32, 32>;
 
 struct Machine<'m> {
     program: &'m Program,
@@ -73,7 +73,7 @@ struct Machine<'m> {
     threads: Threads,
     /// For each instruction, the last position at which a thread has reached it.
     reached: Vec<u32>,
-    stack: SmallVec<[Task; 16]>,
+    stack: SmallVec<Task, 16>,
 }
 
 #[derive(Clone, Copy)]
@@ -146,7 +146,7 @@ impl<'m> Machine<'m> {
                     meter.work(slots.len())?;
                     meter.make_room(&mut self.threads, 1 + slots.len())?;
                     self.threads.push(address);
-                    self.threads.extend_from_slice(slots);
+                    self.threads.extend(slots.iter());
                     break;
                 }
                 Instruction::BackReference { .. } | Instruction::JumpIfEmpty { .. } => {

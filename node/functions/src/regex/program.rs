@@ -30,7 +30,7 @@ const SKIP_BYTES: usize = 64 << 10;
 
 /// Offsets in the text: slots `2n` and `2n + 1` are the start and the end of group `n`. The slots
 /// of loops follow.
-pub type Slots = SmallVec<[u32; 8]>;
+pub type Slots = SmallVec<u32, 8>;
 
 /// In a slot whose group has not matched.
 pub const UNSET: u32 = u32::MAX;
@@ -222,7 +222,7 @@ impl Program {
     }
 
     pub fn new_slots(&self) -> Slots {
-        Slots::from_elem(UNSET, self.slots)
+        std::iter::repeat_n(UNSET, self.slots).collect()
     }
 
     /// Whether an instruction reads this character.

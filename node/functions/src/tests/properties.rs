@@ -185,7 +185,7 @@ fn kernels_equal_their_plain_forms() {
 fn a_list_has_the_result_of_comparing_with_each_constant() {
     let random = &mut StdRng::seed_from_u64(3);
     for round in 0..1500 {
-        let constants: Vec<Term> = TERMS.choose_multiple(random, round % 9).cloned().collect();
+        let constants: Vec<Term> = TERMS.sample(random, round % 9).cloned().collect();
         let list = List::new(constants.clone(), &Unlimited).unwrap();
         for operand in TERMS.iter() {
             let equal = |constant| {

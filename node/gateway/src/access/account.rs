@@ -48,7 +48,7 @@ impl Charge {
         let more = own.saturating_sub(self.own);
         let within_max = |all: u64| Some(all + more).filter(|all| *all <= self.max);
         let raised =
-            self.account.amounts[self.amount as usize].fetch_update(Relaxed, Relaxed, within_max);
+            self.account.amounts[self.amount as usize].try_update(Relaxed, Relaxed, within_max);
         raised.map(|_| self.own += more).map_err(|_| (self.refusal)())
     }
 }

@@ -5,7 +5,7 @@ use crate::budget::Steps;
 use crate::{Error, Format, Geometry, Result, Unlimited};
 use geo::{Area, Coord, LineString, MultiLineString, Point, Polygon};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::f64::consts::TAU;
 
 const SQUARE: &str = "POLYGON((0 0,4 0,4 4,0 4,0 0))";

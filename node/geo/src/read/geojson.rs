@@ -34,9 +34,9 @@ pub(super) fn read(reading: &mut Reading<'_>) -> Result<((Kind, Shape), System)>
         JsonEvent::StartObject => reader.object(0)?,
         _ => return Err(reader.invalid("expected an object with \"type\" and \"coordinates\"")),
     };
-    match reader.next()? {
-        JsonEvent::Eof => Ok((geometry, reader.system.unwrap_or_default())),
-        _ => Err(reader.invalid("expected the end of the text")),
+    match reader.next_or_end()? {
+        None => Ok((geometry, reader.system.unwrap_or_default())),
+        Some(_) => Err(reader.invalid("expected the end of the text")),
     }
 }
 
@@ -237,7 +237,7 @@ impl<'a> Reader<'_, 'a> {
                 }
                 JsonEvent::StartArray | JsonEvent::StartObject => depth += 1,
                 JsonEvent::EndArray | JsonEvent::EndObject if depth > 0 => depth -= 1,
-                JsonEvent::EndArray | JsonEvent::EndObject | JsonEvent::Eof => {
+                JsonEvent::EndArray | JsonEvent::EndObject => {
                     return Err(self.invalid("expected a value"));
                 }
                 JsonEvent::String(text) => found(text),
@@ -252,15 +252,14 @@ impl<'a> Reader<'_, 'a> {
     }
 
     fn next(&mut self) -> Result<JsonEvent<'a>> {
+        self.next_or_end()?.ok_or_else(|| self.invalid("expected a value"))
+    }
+
+    fn next_or_end(&mut self) -> Result<Option<JsonEvent<'a>>> {
         self.reading.budget.work(STEPS_PER_EVENT)?;
-        loop {
-            let parsed =
-                self.parser.parse_next(&self.reading.text.as_bytes()[self.reading.at..], true);
-            self.reading.at += parsed.consumed_bytes;
-            if let Some(event) = parsed.event {
-                return event.map_err(|error| self.invalid(&format!("{:.200}", error.message())));
-            }
-        }
+        let parsed = self.parser.parse_next(&self.reading.text.as_bytes()[self.reading.at..], true);
+        self.reading.at += parsed.consumed_bytes;
+        parsed.event.transpose().map_err(|error| self.invalid(&format!("{:.200}", error.message())))
     }
 
     /// An error at the last character that was read.

@@ -2,7 +2,7 @@ use crate::{
     Budget, DEPTH_MAX, Error, Format, Geometry, Kind, POINTS_MAX, Result, System, Unlimited,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::cell::Cell;
 use wkt::TryFromWkt;
 

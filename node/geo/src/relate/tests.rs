@@ -5,7 +5,7 @@ use crate::edges::{Meter, Role};
 use crate::{Error, Format, Geometry, Unlimited};
 use geo::{Coord, Geometry as Shape, LineString, MapCoords, Polygon, Relate, Validation};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 fn read(text: &str) -> Geometry {
     Geometry::read(text, Format::Wkt.datatype(), &Unlimited).unwrap()

@@ -5,7 +5,7 @@ use crate::windows::places::GRID_STRETCH_MAX;
 use crate::{Error, Format, Geometry, Relation, System, Unlimited};
 use geo_types::Coord;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 fn in_epsg(code: u32, text: &str) -> Geometry {
     read(&format!("<EPSG:{code}> {text}")).unwrap()

@@ -233,7 +233,7 @@ mod tests {
     use crate::consensus::timers::{MISSED_AFTER_HALVES, Timers};
     use openraft::vote::leader_id_adv::LeaderId;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn missed(last: u64, may_lead: bool) -> Missed {
         let leader_id = LeaderId { term: 3, node_id: 1 };

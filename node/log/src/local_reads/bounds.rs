@@ -137,7 +137,7 @@ mod tests {
     use super::*;
     use crate::local_reads::messages::WallTime;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     /// A leader and a member. All times are true ones, in milliseconds.
     #[derive(Clone, Copy)]

@@ -15,7 +15,6 @@ use super::error::StoreError;
 use super::reserve_file::drawing_on_reserve;
 use beam_disk::Disk;
 use beam_wire::codec;
-use redb::StorageBackend;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Format byte, then checksum.

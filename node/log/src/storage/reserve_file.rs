@@ -8,7 +8,6 @@
 
 use super::error::StoreError;
 use beam_disk::Disk;
-use redb::StorageBackend;
 use std::io::ErrorKind;
 
 pub const RESERVE: &str = "reserve";

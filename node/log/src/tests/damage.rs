@@ -6,7 +6,6 @@ use crate::storage::files::journal::JOURNAL;
 use crate::storage::files::metadata::METADATA;
 use crate::storage::verify::verify;
 use beam_disk::sim::{SimDisk, SimDiskOptions};
-use redb::StorageBackend;
 
 const ENTRIES: u64 = 14;
 

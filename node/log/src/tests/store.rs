@@ -10,10 +10,7 @@ use beam_disk::Directory;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_wire::message::log::Entry as EntryContent;
 use openraft::storage::RaftLogReader;
-use redb::{
-    Builder, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend,
-    TableDefinition,
-};
+use redb::{Builder, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition};
 
 fn segments(disk: &SimDisk) -> Vec<String> {
     disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect()

@@ -2,7 +2,7 @@ use super::*;
 use crate::read::Quad;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 
 /// Whether two sets of facts are equal up to their labels.

@@ -160,9 +160,10 @@ impl RdfJson {
                 Level::Values
             }
             (Level::Values, JsonEvent::EndArray) => Level::Predicates,
-            (Level::Subjects, JsonEvent::EndObject) => {
-                self.expect(&JsonEvent::Eof, "the end").map(|()| Level::End)?
-            }
+            (Level::Subjects, JsonEvent::EndObject) => match self.event_or_end()? {
+                None => Level::End,
+                Some(_) => return Err(self.fatal("the end is expected here".into())),
+            },
             _ => return Err(self.fatal("an object is expected here".into())),
         };
         Ok(())
@@ -225,13 +226,18 @@ impl RdfJson {
     }
 
     fn event(&mut self) -> Result<JsonEvent<'static>, Invalid> {
+        self.event_or_end()?.ok_or_else(|| self.fatal("the text ends too early".into()))
+    }
+
+    fn event_or_end(&mut self) -> Result<Option<JsonEvent<'static>>, Invalid> {
         let rest = &self.text[self.event.1..];
         let between =
             rest.iter().take_while(|c| c.is_ascii_whitespace() || matches!(c, b',' | b':')).count();
         let parsed = self.parser.parse_next(rest, true);
         self.event = (self.event.1 + between, self.event.1 + parsed.consumed_bytes);
 
-        Ok(match parsed.event.expect("the parser has the whole text") {
+        let Some(event) = parsed.event else { return Ok(None) };
+        Ok(Some(match event {
             Ok(JsonEvent::ObjectKey(key)) => JsonEvent::ObjectKey(key.into_owned().into()),
             Ok(JsonEvent::String(text)) => JsonEvent::String(text.into_owned().into()),
             Ok(JsonEvent::StartObject) => JsonEvent::StartObject,
@@ -239,12 +245,11 @@ impl RdfJson {
             Ok(JsonEvent::StartArray) => JsonEvent::StartArray,
             Ok(JsonEvent::EndArray) => JsonEvent::EndArray,
             Ok(JsonEvent::Null) => JsonEvent::Null,
-            Ok(JsonEvent::Eof) => JsonEvent::Eof,
             Ok(JsonEvent::Number(_) | JsonEvent::Boolean(_)) => {
                 return Err(self.fatal("RDF/JSON has strings, and no numbers or booleans".into()));
             }
             Err(error) => return Err(self.fatal(error.message().to_owned())),
-        })
+        }))
     }
 
     /// The place of the last event.

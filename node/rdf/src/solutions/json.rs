@@ -10,7 +10,10 @@ use std::borrow::Cow;
 pub fn read(text: &[u8], builder: &mut RowBuilder<'_>) -> Result<()> {
     let mut reader = Reader { parser: SliceJsonParser::new(text), builder };
     reader.member("results", |results| results.member("bindings", Reader::rows))?;
-    reader.expect(&JsonEvent::Eof, "more text follows its end")
+    match reader.parser.next().transpose().map_err(invalid)? {
+        None => Ok(()),
+        Some(_) => Err(invalid("more text follows its end")),
+    }
 }
 
 struct Reader<'t, 'r, 'b> {
@@ -99,7 +102,7 @@ impl<'t> Reader<'t, '_, '_> {
     fn parts(&mut self, depth: usize) -> Result<[Option<Term>; 3]> {
         let mut parts = [const { None }; 3];
         while let Some(key) = self.key()? {
-            match position_in_triple(key.as_bytes()) {
+            match position_in_triple(&key) {
                 Some(position) => parts[position] = self.term(depth)?,
                 None => self.skip_value()?,
             }
@@ -118,7 +121,6 @@ impl<'t> Reader<'t, '_, '_> {
             match self.event()? {
                 JsonEvent::StartObject | JsonEvent::StartArray => depth += 1,
                 JsonEvent::EndObject | JsonEvent::EndArray if depth > 0 => depth -= 1,
-                JsonEvent::Eof => return Err(invalid("it is cut off")),
                 _ => {}
             }
             if depth == 0 {
@@ -134,7 +136,7 @@ impl<'t> Reader<'t, '_, '_> {
 
     fn event(&mut self) -> Result<JsonEvent<'t>> {
         self.builder.take(0)?;
-        self.parser.parse_next().map_err(invalid)
+        self.parser.next().ok_or_else(|| invalid("it is cut off"))?.map_err(invalid)
     }
 }
 

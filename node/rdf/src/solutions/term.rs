@@ -84,8 +84,8 @@ impl RowBuilder<'_> {
 }
 
 /// The position in a triple term that both formats give this name.
-pub fn position_in_triple(name: &[u8]) -> Option<usize> {
-    ["subject", "predicate", "object"].iter().position(|own| own.as_bytes() == name)
+pub fn position_in_triple(name: &str) -> Option<usize> {
+    ["subject", "predicate", "object"].iter().position(|own| *own == name)
 }
 
 /// Joins the runs of letters and digits by hyphens, so that `en_US` becomes `en-us`. None if there

@@ -4,6 +4,8 @@ use super::term::{Annotations, position_in_triple};
 use super::{Result, RowBuilder, SKIPPED_LEVELS_MAX, check_depth, invalid};
 use beam_wire::term::DEPTH_MAX;
 use oxrdf::Term;
+use quick_xml::XmlVersion;
+use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use std::borrow::Cow;
 
@@ -14,7 +16,7 @@ pub fn read(text: &[u8], builder: &mut RowBuilder<'_>) -> Result<()> {
 
     let mut has_results = false;
     while let Some(element) = reader.child()? {
-        if element.local_name().as_ref() == b"results" {
+        if element.local_name().as_ref() == "results" {
             has_results = true;
             while reader.child_named("result")?.is_some() {
                 reader.row()?;
@@ -53,7 +55,7 @@ impl<'t> Reader<'t, '_, '_> {
         check_depth(depth, DEPTH_MAX)?;
         let Some(element) = self.child()? else { return Ok(None) };
         let term = match element.local_name().as_ref() {
-            b"triple" => Some(self.triple(depth + 1)?),
+            "triple" => Some(self.triple(depth + 1)?),
             _ => self.simple_term(&element)?,
         };
         if self.child()?.is_some() { Err(invalid("a binding has several terms")) } else { Ok(term) }
@@ -72,9 +74,9 @@ impl<'t> Reader<'t, '_, '_> {
     fn simple_term(&mut self, element: &BytesStart<'_>) -> Result<Option<Term>> {
         let text = self.text()?;
         Ok(Some(match element.local_name().as_ref() {
-            b"uri" => self.builder.iri(text.trim_ascii())?.into(),
-            b"bnode" => self.builder.blank_node(text.trim_ascii())?.into(),
-            b"literal" => {
+            "uri" => self.builder.iri(text.trim_ascii())?.into(),
+            "bnode" => self.builder.blank_node(text.trim_ascii())?.into(),
+            "literal" => {
                 let annotations = Annotations {
                     datatype: self.attribute(element, "datatype")?,
                     language: self.attribute(element, "lang")?,
@@ -82,7 +84,7 @@ impl<'t> Reader<'t, '_, '_> {
                 };
                 self.builder.literal(text, annotations)?.into()
             }
-            b"unbound" => return Ok(None),
+            "unbound" => return Ok(None),
             _ => return Err(invalid("a term has no known type")),
         }))
     }
@@ -92,8 +94,12 @@ impl<'t> Reader<'t, '_, '_> {
         let mut text = Cow::Borrowed("");
         loop {
             match self.event()? {
-                Event::Text(part) => text += part.unescape().map_err(invalid)?,
-                Event::CData(part) => text += part.decode().map_err(invalid)?,
+                Event::Text(part) => text += part.xml10_content(),
+                Event::CData(part) => text += part.xml10_content(),
+                Event::GeneralRef(name) => {
+                    let reference = format!("&{};", &*name);
+                    text.to_mut().push_str(&unescape(&reference).map_err(invalid)?);
+                }
                 Event::Start(_) => return Err(invalid("a term has an element in its text")),
                 Event::End(_) => return Ok(text),
                 _ => {}
@@ -110,9 +116,9 @@ impl<'t> Reader<'t, '_, '_> {
         for attribute in element.attributes().with_checks(false) {
             self.builder.take(0)?;
             let attribute = attribute.map_err(invalid)?;
-            if attribute.key.local_name().as_ref() == local_name.as_bytes() {
+            if attribute.key.local_name().as_ref() == local_name {
                 return attribute
-                    .decode_and_unescape_value(self.parser.decoder())
+                    .normalized_value(XmlVersion::Implicit1_0)
                     .map(Some)
                     .map_err(invalid);
             }
@@ -122,7 +128,7 @@ impl<'t> Reader<'t, '_, '_> {
 
     fn child_named(&mut self, name: &str) -> Result<Option<BytesStart<'t>>> {
         match self.child()? {
-            Some(other) if other.local_name().as_ref() != name.as_bytes() => {
+            Some(other) if other.local_name().as_ref() != name => {
                 Err(invalid(format!("another element stands in the place of <{name}>")))
             }
             child => Ok(child),

@@ -55,8 +55,8 @@ impl Spare {
             }
             let topology = known.repairs.applied_to(&file);
             let Some(own) = topology.node(&self.name) else { continue };
-            self.view
-                .assign(Some(own.serves.clone()).filter(|_| file.node(&self.name) != Some(own)));
+            let is_assigned = file.node(&self.name) != Some(own);
+            self.view.assign(is_assigned.then(|| own.serves.clone()));
 
             if !self.view.is_free() {
                 watch = Watch::default();

@@ -8,7 +8,7 @@ use beam_wire::shacl::{ValidationReport, shown};
 use oxrdf::Quad;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 
 const TARGETS: [&str; 6] = [
@@ -203,7 +203,7 @@ fn writes_agree_with_whole_validation() {
 
             for _ in 0..20 {
                 let count = random.random_range(0..3);
-                let deletes = Vec::from_iter(data.choose_multiple(random, count).cloned());
+                let deletes = Vec::from_iter(data.sample(random, count).cloned());
                 let is_copy = random.random_ratio(1, 20);
                 let mut inserts = if is_copy {
                     case.shapes_graph()

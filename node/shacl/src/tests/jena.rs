@@ -90,7 +90,7 @@ fn reports_of_jena(inputs: &[Input]) -> Vec<ValidationReport> {
         std::fs::write(file(number, "shapes"), text(shapes)).unwrap();
     }
 
-    let classes = std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
+    let classes = std::env::var("BEAM_JENA_6").expect("tests/clients/install.sh sets BEAM_JENA_6");
     let mut java = Command::new("java");
     let output = java
         .args(["-cp", &classes, PROGRAM])

@@ -8,7 +8,7 @@ use beam_sparql::algebra::{Expression, Operation, Pattern, Quads};
 use beam_sparql::{Options, oracle, parse_query, parse_update};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spargebra::term::{GraphNamePattern, QuadPattern};
 use spargebra::{GraphUpdateOperation, SparqlParser};
 

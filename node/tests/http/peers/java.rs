@@ -1,4 +1,4 @@
-//! The programs of Jena 5 and RDF4J 5, which `tests/clients/install.sh` fetches.
+//! The programs of Jena 6 and RDF4J 5, which `tests/clients/install.sh` fetches.
 
 use crate::cluster::{Expect, Home, Server, source};
 use beam_server::local::ports::free_address;
@@ -11,7 +11,7 @@ use std::process::Command;
 /// Runs a program of `tests/clients` with Jena.
 fn jena(program: &str) -> Command {
     let libraries =
-        std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
+        std::env::var("BEAM_JENA_6").expect("tests/clients/install.sh sets BEAM_JENA_6");
     let mut command = Command::new("java");
     command
         .args(["-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-cp", &libraries])

@@ -2,7 +2,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const NODES: [&str; 4] = ["<urn:a>", "<urn:b>", "<urn:c>", "<urn:d>"];
 const PREDICATES: [&str; 3] = ["<urn:p>", "<urn:q>", "<urn:r>"];

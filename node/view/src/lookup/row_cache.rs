@@ -29,7 +29,7 @@ const ENTRY_BYTES: usize = 192;
 const SHARDS: usize = 16;
 
 /// An order, and the terms that keys begin with.
-pub type Prefix = (Order, SmallVec<[TermId; 3]>);
+pub type Prefix = (Order, SmallVec<TermId, 3>);
 
 /// The facts whose keys have some prefix.
 pub struct CachedFacts {
@@ -96,7 +96,7 @@ mod tests {
         let prefix = |number: u32| {
             let mut id = TermId([0; 17]);
             id.0[..4].copy_from_slice(&number.to_be_bytes());
-            SmallVec::from_slice(&[id])
+            SmallVec::from([id])
         };
         for number in 0..100_000 {
             cache.put(

@@ -8,7 +8,7 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::settings::RESERVED;
 use beam_wire::{Fact, LogIndex, Term, TermId, TransactionId};
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::collections::{BTreeMap, BTreeSet};
 

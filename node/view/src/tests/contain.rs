@@ -15,6 +15,7 @@ use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewProblem, ViewState};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
+use redb::{BackendError, StorageBackend};
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -97,31 +98,31 @@ impl Disk for FaultyDisk {
 #[derive(Debug)]
 struct FaultyFile(DiskFile, Faults);
 
-impl redb::StorageBackend for FaultyFile {
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+impl StorageBackend for FaultyFile {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let fault = *self.1.0.lock().unwrap();
         match fault.filter(|_| offset >= SEGMENT_BYTES) {
             Some(Fault::Panic) => panic!("a bug in segments"),
             Some(Fault::Exit(code)) => std::process::exit(code),
-            Some(Fault::Error(kind)) => Err(kind.into()),
-            None => self.0.write(offset, data),
+            Some(Fault::Error(kind)) => Err(io::Error::from(kind).into()),
+            None => Ok(self.0.write(offset, data)?),
         }
     }
 
-    fn len(&self) -> io::Result<u64> {
-        self.0.len()
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(self.0.len()?)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(self.0.read(offset, out)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.0.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.0.sync_data()?)
     }
 }
 

@@ -20,7 +20,7 @@ use beam_wire::message::log::Entry;
 use beam_wire::{DatabaseId, Epoch, Fact, LogIndex, Range, Space, TermId, TransactionId};
 use bytes::Bytes;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 
 const COMMITTED: Verdict = Verdict::Committed;

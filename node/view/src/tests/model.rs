@@ -14,7 +14,7 @@ use beam_wire::{
 };
 use bytes::Bytes;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const SLOTS_LOG2: u8 = 10;

@@ -86,8 +86,7 @@ impl Order {
     #[allow(clippy::disallowed_methods, reason = "this measures the simulator itself")]
     pub fn run(&self) -> Result<(Outcome, Duration)> {
         // Views sync real files thousands of times, which costs nothing in memory.
-        let in_memory =
-            Some(Path::new("/dev/shm")).filter(|_| std::env::var_os("TMPDIR").is_none());
+        let in_memory = std::env::var_os("TMPDIR").is_none().then_some(Path::new("/dev/shm"));
         let directory = in_memory
             .and_then(|memory| tempfile::tempdir_in(memory).ok())
             .map_or_else(tempfile::tempdir, Ok)?;

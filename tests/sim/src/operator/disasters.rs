@@ -45,7 +45,7 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
         .filter(|leader| has_views(leader) && !chance.one_in(3))
         .unwrap_or(any);
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log));
-    let second = Some(chance.pick(&site.voters())).filter(|_| site.voters().len() > 4);
+    let second = (site.voters().len() > 4).then_some(chance.pick(&site.voters()));
     let is_kept = |machine: &Machine| {
         [Some(&survivor), second.as_ref()]
             .into_iter()

@@ -113,7 +113,7 @@ impl Scenario {
             history: None,
             fragile_log: draw_fragile(seed, &topology, Role::Log),
             fragile_view: draw_fragile(seed, &topology, Role::View),
-            last_loss: Some(last_loss).filter(|_| topology.datacenters.len() >= 3),
+            last_loss: (topology.datacenters.len() >= 3).then_some(last_loss),
             topology,
         }
     }

@@ -21,7 +21,7 @@ pub(crate) fn seeded_crypto(random: &RandomSource) -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
         secure_random: random,
         kx_groups: vec![group],
-        ..rustls::crypto::ring::default_provider()
+        ..crate::crypto::ring_provider()
     })
 }
 

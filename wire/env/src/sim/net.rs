@@ -4,7 +4,7 @@ use crate::{Env, Sockets, now};
 use foldhash::{HashMap, HashSet};
 use quinn::udp::{EcnCodepoint, RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, IoSliceMut};

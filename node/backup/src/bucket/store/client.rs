@@ -21,8 +21,7 @@ pub fn build(
     bucket: &str,
     settings: &Settings,
 ) -> Result<Box<dyn Client>, String> {
-    // It fails only if there is a provider already.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    beam_wire::env::install_crypto_provider();
     // `Bucket` retries by itself.
     let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     match provider {

@@ -3,6 +3,8 @@
 
 use super::super::{DEPTH_MAX, Reading, too_deep};
 use crate::{Error, Result};
+use quick_xml::XmlVersion;
+use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use std::borrow::Cow;
 
@@ -58,7 +60,7 @@ impl<'r, 'a> Elements<'r, 'a> {
                 }
                 (Event::End(_) | Event::Eof, _) => return Ok(None),
                 (Event::Text(_), text) if text.trim().is_empty() => {}
-                (Event::Text(_) | Event::CData(_), _) => {
+                (Event::Text(_) | Event::CData(_) | Event::GeneralRef(_), _) => {
                     return Err(self.invalid("expected an element, but found text"));
                 }
                 _ => {}
@@ -75,8 +77,11 @@ impl<'r, 'a> Elements<'r, 'a> {
                 (Event::Start(_), _) => {
                     return Err(self.invalid("expected numbers, but found an element"));
                 }
-                (Event::Text(text), _) => text.unescape().map_err(|error| self.malformed(error))?,
-                (Event::CData(data), _) => data.decode().map_err(|error| self.malformed(error))?,
+                (Event::Text(text), _) => text.into_inner(),
+                (Event::CData(data), _) => data.into_inner(),
+                (Event::GeneralRef(_), reference) => {
+                    unescape(reference).map_err(|error| self.malformed(error))?
+                }
                 _ => continue,
             };
             if all.is_empty() { all = part } else { all.to_mut().push_str(&part) }
@@ -92,10 +97,13 @@ impl<'r, 'a> Elements<'r, 'a> {
         // The check for repeated attributes takes quadratic time.
         for attribute in element.tag.attributes().with_checks(false) {
             let attribute = attribute.map_err(|error| self.malformed(error))?;
-            if attribute.key.local_name().as_ref() == name.as_bytes()
+            if attribute.key.local_name().as_ref() == name
                 && attribute.key.as_namespace_binding().is_none()
             {
-                return attribute.unescape_value().map(Some).map_err(|error| self.malformed(error));
+                return attribute
+                    .normalized_value(XmlVersion::Implicit1_0)
+                    .map(Some)
+                    .map_err(|error| self.malformed(error));
             }
         }
         Ok(None)

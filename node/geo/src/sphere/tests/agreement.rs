@@ -280,7 +280,7 @@ fn a_buffer_has_the_points_within_its_radius() {
             .shape()
             .coords_iter()
             .filter(|point| point.x.abs() < 180.0 && point.y.abs() < 90.0);
-        for point in outline.choose_multiple(random, 100) {
+        for point in outline.sample(random, 100) {
             let share = distance(&shape, &geometry(Point(point))) / radius;
             assert!(
                 (share - 1.0).abs() <= BUFFER_SHARE,

@@ -21,7 +21,6 @@ use crate::types::Entry;
 use beam_disk::{Disk, DiskFile};
 use beam_wire::probe::{Bug, is_planted};
 use bytes::Bytes;
-use redb::StorageBackend;
 use std::io;
 use std::sync::Arc;
 

@@ -9,7 +9,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::settings::{DEFAULT_GRAPH, SHAPES_GRAPH};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::channel;

@@ -48,7 +48,7 @@ impl Json {
         let mut events = Events::new(&text[..range.end], range.start, work);
         let first = events.next()?;
         let tree = events.tree(first)?;
-        events.next().map(|_| tree)
+        events.next_or_end().map(|_| tree)
     }
 
     /// The items of an array, or else the value itself.
@@ -146,7 +146,7 @@ impl Outline {
             }
             first => Some(events.tree(first)?),
         };
-        events.next().map(|_| (frame, outline))
+        events.next_or_end().map(|_| (frame, outline))
     }
 
     /// Where a node is. The range may begin with a comma.
@@ -181,12 +181,17 @@ impl<'t, 'w> Events<'t, 'w> {
     }
 
     fn next(&mut self) -> Result<(u32, JsonEvent<'t>), Fault> {
+        Ok(self.next_or_end()?.expect("the parser reports a value that is cut off"))
+    }
+
+    fn next_or_end(&mut self) -> Result<Option<(u32, JsonEvent<'t>)>, Fault> {
         let at = self.next_offset() as u32;
         let parsed = self.parser.parse_next(&self.text[self.at..], true);
         self.at += parsed.consumed_bytes;
         self.work.budget.spend(parsed.consumed_bytes)?;
+        let Some(event) = parsed.event else { return Ok(None) };
         // Only a text that is read from its beginning can have an error.
-        let event = parsed.event.expect("the parser has the whole text").map_err(|error| {
+        let event = event.map_err(|error| {
             let at = error.location().start.offset.min(self.text.len() as u64);
             Fault::Fatal(Some(at as u32), error.message().to_owned())
         })?;
@@ -201,7 +206,7 @@ impl<'t, 'w> Events<'t, 'w> {
             );
             return Err(Fault::Fatal(Some(at), message));
         }
-        Ok((at, event))
+        Ok(Some((at, event)))
     }
 
     /// The value that begins with this event.

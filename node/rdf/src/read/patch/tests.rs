@@ -1,7 +1,7 @@
 use super::*;
 use beam_wire::term::{Direction, XSD};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::io::Cursor;
 

@@ -65,7 +65,7 @@ fn generated_documents_have_the_facts_that_jena_finds() {
         .iter()
         .for_each(|(name, _, text)| std::fs::write(home.path().join(name), text).unwrap());
 
-    let classes = std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
+    let classes = std::env::var("BEAM_JENA_6").expect("tests/clients/install.sh sets BEAM_JENA_6");
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/clients/ToNQuads.java");
     let converted = std::process::Command::new("java")
         .args(["-cp", &classes, program, BASE])

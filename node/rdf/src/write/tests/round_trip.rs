@@ -10,7 +10,7 @@ use beam_wire::env::sim::seeds;
 use beam_wire::term::{Direction, XSD};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 
 const NAMESPACES: [&str; 9] = [

@@ -5,7 +5,7 @@ use super::BASE;
 use crate::prefixes::RDF;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use url::Url;
 
 const REFERENCES: [&str; 9] =
