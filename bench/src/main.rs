@@ -241,6 +241,9 @@ fn bench() -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    // The tests depend on this crate only for the features of its libraries.
+    use beam_libraries as _;
+
     use super::*;
 
     /// Command lines that the manual of commit a26f149 shows.
