@@ -78,9 +78,11 @@ fn request_with_options<'a>(kind: &str, sources: &'a [String]) -> Option<&'a str
 /// The name and the doc comment of each type that a source file declares, also with `raft_call!`.
 fn types(source: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
+    let mut previous = "";
     for (line, comment) in commented_lines(source) {
         let declared = line.strip_prefix("pub struct ").or_else(|| line.strip_prefix("pub enum "));
-        let raft_call = line.trim_start().split_once(", item = ").map(|(name, _)| name);
+        let raft_call = previous.starts_with("raft_call!").then_some(line.trim_start());
+        previous = line;
         if let Some(declared) = declared.or(raft_call) {
             let name: String = declared.chars().take_while(|c| c.is_alphanumeric()).collect();
             found.push((name, comment));

@@ -21,7 +21,8 @@ fn written(terms: &[Term]) -> [Vec<u8>; 2] {
         for term in terms {
             writer.serialize(variables.iter().map(|variable| (variable, term))).unwrap();
         }
-        writer.finish().unwrap()
+        // The library does not escape a carriage return, which XML reads as the end of a line.
+        String::from_utf8(writer.finish().unwrap()).unwrap().replace('\r', "&#13;").into_bytes()
     })
 }
 
@@ -51,6 +52,21 @@ fn valid_terms_come_back_and_no_beginning_of_a_document_is_a_result() {
     }
     assert!(terms(br#"{"head":{},"boolean":true}"#).is_err());
     assert!(terms(b"<sparql><head/><boolean>true</boolean></sparql>").is_err());
+}
+
+#[test]
+fn xml_has_the_line_ends_and_references_of_its_standard_and_errors_say_what_is_wrong() {
+    let literal = |content: &str| {
+        let binding = format!("<binding name='x'><literal>{content}</literal></binding>");
+        terms(format!("<sparql><results><result>{binding}</result></results></sparql>").as_bytes())
+    };
+    let read = literal("a\r\nb&#xD;&lt;<![CDATA[&lt;\r]]>").unwrap();
+    assert_eq!(read, [Literal::from("a\nb\r<&lt;\n").into()]);
+
+    for (content, expected) in [("&nbsp;", "nbsp"), ("a</other>", "</other>")] {
+        let error = literal(content).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }
 
 #[test]

@@ -1,13 +1,14 @@
 //! SPARQL 1.2 Query Results XML Format. Unknown elements are skipped outside of `<results>`.
 
 use super::term::{Annotations, position_in_triple};
-use super::{Result, RowBuilder, SKIPPED_LEVELS_MAX, check_depth, invalid};
+use super::{Result, RowBuilder, SKIPPED_LEVELS_MAX, SolutionsError, check_depth, invalid};
 use beam_wire::term::DEPTH_MAX;
 use oxrdf::Term;
 use quick_xml::XmlVersion;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use std::borrow::Cow;
+use std::error::Error;
 
 pub fn read(text: &[u8], builder: &mut RowBuilder<'_>) -> Result<()> {
     let mut reader = Reader { parser: quick_xml::Reader::from_reader(text), builder };
@@ -26,6 +27,11 @@ pub fn read(text: &[u8], builder: &mut RowBuilder<'_>) -> Result<()> {
         }
     }
     if has_results { Ok(()) } else { Err(invalid("it has no <results>")) }
+}
+
+/// An error of the parser has its details in its source.
+fn malformed(error: impl Error) -> SolutionsError {
+    invalid(error.source().unwrap_or(&error))
 }
 
 struct Reader<'t, 'r, 'b> {
@@ -98,7 +104,7 @@ impl<'t> Reader<'t, '_, '_> {
                 Event::CData(part) => text += part.xml10_content(),
                 Event::GeneralRef(name) => {
                     let reference = format!("&{};", &*name);
-                    text.to_mut().push_str(&unescape(&reference).map_err(invalid)?);
+                    text.to_mut().push_str(&unescape(&reference).map_err(malformed)?);
                 }
                 Event::Start(_) => return Err(invalid("a term has an element in its text")),
                 Event::End(_) => return Ok(text),
@@ -115,12 +121,12 @@ impl<'t> Reader<'t, '_, '_> {
         // The check for duplicates would take quadratic time.
         for attribute in element.attributes().with_checks(false) {
             self.builder.take(0)?;
-            let attribute = attribute.map_err(invalid)?;
+            let attribute = attribute.map_err(malformed)?;
             if attribute.key.local_name().as_ref() == local_name {
                 return attribute
                     .normalized_value(XmlVersion::Implicit1_0)
                     .map(Some)
-                    .map_err(invalid);
+                    .map_err(malformed);
             }
         }
         Ok(None)
@@ -157,7 +163,7 @@ impl<'t> Reader<'t, '_, '_> {
 
     fn event(&mut self) -> Result<Event<'t>> {
         self.builder.take(0)?;
-        match self.parser.read_event().map_err(invalid)? {
+        match self.parser.read_event().map_err(malformed)? {
             Event::Eof => Err(invalid("it is cut off")),
             event => Ok(event),
         }

@@ -139,9 +139,10 @@ impl<'r, 'a> Elements<'r, 'a> {
         Ok((event, self.reading.text.get(begin..self.reading.at).unwrap_or_default()))
     }
 
+    /// An error of the parser has its details in its source.
     #[cold]
-    fn malformed(&self, error: impl ToString) -> Error {
-        self.invalid(&format!("{:.200}", error.to_string()))
+    fn malformed(&self, error: impl std::error::Error) -> Error {
+        self.invalid(&format!("{:.200}", error.source().unwrap_or(&error).to_string()))
     }
 
     /// An error at the last character that was read.
