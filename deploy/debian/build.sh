@@ -40,7 +40,8 @@ END
 gzip -9n <debian/changelog >"$doc/changelog.gz"
 find "$root/etc" -type f -printf '/etc/%P\n' | sort >"$root/DEBIAN/conffiles"
 (cd "$root" && find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums)
-dpkg-shlibdeps "$root/usr/bin/beam"
+# A compiler that is not Debian's may have its own libgcc, which belongs to no package.
+dpkg-shlibdeps -l"/usr/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)" "$root/usr/bin/beam"
 dpkg-gencontrol -P"$root"
 package=$output/beam_${version}_$(dpkg --print-architecture).deb
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null

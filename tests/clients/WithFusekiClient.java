@@ -45,17 +45,17 @@ public class WithFusekiClient {
 
     static void graphs() {
         Model terms = RDFParser.fromString(TERMS, Lang.TURTLE).toModel();
-        Dataset dataset = RDFParser.fromString("<urn:s> <urn:p> 1 . <urn:g> { <urn:s> <urn:p> 2 }", Lang.TRIG).toDataset();
+        Dataset dataset = RDFParser.fromString("<urn:s> <urn:p> 1 . <urn:ex:g> { <urn:s> <urn:p> 2 }", Lang.TRIG).toDataset();
         write("put a dataset", () -> connection.putDataset(dataset));
         write("put the default graph", () -> connection.put(terms));
-        write("put a graph", () -> connection.put("urn:h", terms));
+        write("put a graph", () -> connection.put("urn:ex:h", terms));
         write("load a dataset", () -> connection.loadDataset(dataset));
-        write("load the default graph", () -> connection.load(dataset.getNamedModel("urn:g")));
-        write("load a graph", () -> connection.load("urn:i", terms));
+        write("load the default graph", () -> connection.load(dataset.getNamedModel("urn:ex:g")));
+        write("load a graph", () -> connection.load("urn:ex:i", terms));
         job("fetch the default graph", () -> text(connection.fetch()));
-        job("fetch a graph with its labels", () -> connection.fetch("urn:h").containsAll(terms));
+        job("fetch a graph with its labels", () -> connection.fetch("urn:ex:h").containsAll(terms));
         job("fetch a missing graph", () -> text(connection.fetch("urn:none")));
-        write("delete a graph", () -> connection.delete("urn:i"));
+        write("delete a graph", () -> connection.delete("urn:ex:i"));
         write("delete the default graph", () -> connection.delete());
         write("put a dataset again", () -> connection.putDataset(dataset));
         write("load the terms", () -> connection.load(terms));
@@ -63,9 +63,9 @@ public class WithFusekiClient {
 
     static void files() throws Exception {
         Path turtle = Files.writeString(Files.createTempFile("facts", ".ttl"), "<urn:f> <urn:p> 'file' .");
-        Path trig = Files.writeString(Files.createTempFile("facts", ".trig"), "<urn:j> { <urn:f> <urn:p> 'quad' }");
+        Path trig = Files.writeString(Files.createTempFile("facts", ".trig"), "<urn:ex:j> { <urn:f> <urn:p> 'quad' }");
         write("load a file", () -> connection.load(turtle.toString()));
-        write("put a file", () -> connection.put("urn:f", turtle.toString()));
+        write("put a file", () -> connection.put("urn:ex:f", turtle.toString()));
         write("load a file of quads", () -> connection.loadDataset(trig.toString()));
         Files.delete(turtle);
         Files.delete(trig);
@@ -110,7 +110,7 @@ public class WithFusekiClient {
 
     static void updates() {
         write("modify", () -> connection.update("DELETE { ?s ?p 1 } INSERT { ?s ?p 3 } WHERE { ?s ?p 1 }"));
-        write("move a graph", () -> connection.update("MOVE <urn:g> TO <urn:k>"));
+        write("move a graph", () -> connection.update("MOVE <urn:ex:g> TO <urn:k>"));
         write("a wrong update", () -> connection.update("INSERT DATA { ?s ?p ?o }"));
         write("in a transaction", () -> Txn.executeWrite(connection, () -> connection.update("CLEAR GRAPH <urn:k>")));
         job("in a read transaction", () -> Txn.calculateRead(connection, () -> connection.queryAsk("ASK { GRAPH <urn:k> { ?s ?p ?o } }")));

@@ -16,6 +16,16 @@ else
 fi
 
 if command -v npm >/dev/null; then
+    # Comunica 5.4 runs no query if some parts of its parser have version 1.8 and others 1.3.
+    cat >package.json <<'END'
+{
+  "overrides": {
+    "@traqula/core": "<1.4",
+    "@traqula/algebra-transformations-1-1": "<1.4",
+    "@traqula/algebra-transformations-1-2": "<1.4"
+  }
+}
+END
     # The date pins the versions of all packages.
     npm install --prefix . --before 2027-01-07 --no-audit --no-fund --ignore-scripts \
         @comunica/query-sparql@5 @zazuko/yasgui@4 graphdb@3.0.4 oidc-provider@9 eventsource@5 >&2

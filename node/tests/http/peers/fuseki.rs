@@ -18,6 +18,8 @@ const IN_MEMORY: &str = r#"PREFIX fuseki: <http://jena.apache.org/fuseki#>
 [] a fuseki:Service ; fuseki:name "ds" ; fuseki:dataset [ a <http://jena.hpl.hp.com/2005/11/Assembler#MemoryDataset> ] ;
     fuseki:serviceQuery "sparql", "query" ; fuseki:serviceUpdate "update" ; fuseki:serviceReadWriteGraphStore "data" ."#;
 
+const TRIPLES: &str = "application/n-triples";
+
 /// The method, the path below the dataset, the media type, the body and the accepted types. An
 /// empty one is not sent.
 type Request<'a> = [&'a str; 5];
@@ -61,7 +63,7 @@ impl Both {
                 404 => Err(404),
                 300.. => Err(400),
                 status if is_update => Ok((status, String::new(), Vec::new())),
-                status if matches!(&*media_type, QUADS | "text/csv" | "text/plain") => {
+                status if matches!(&*media_type, QUADS | TRIPLES | "text/csv" | "text/plain") => {
                     Ok((status, media_type, comparable(&reply)))
                 }
                 status => Ok((status, media_type, Vec::new())),
@@ -101,26 +103,26 @@ fn listed_requests_get_the_answers_of_fuseki() {
         (format!("query={}", encoded(select)), format!("{FORM}; charset=ISO-8859-1"));
     let shapes = "@prefix sh: <http://www.w3.org/ns/shacl#> . [] sh:targetSubjectsOf <urn:p> ; \
                   sh:class <urn:C> .";
-    let rdf_json = r#"{"urn:j": {"urn:p": [{"type": "literal", "value": "x", "lang": "de-CH"}, {"type": "bnode", "value": "_:b"}]}}"#;
+    let rdf_json = r#"{"urn:ex:j": {"urn:p": [{"type": "literal", "value": "x", "lang": "de-CH"}, {"type": "bnode", "value": "_:b"}]}}"#;
 
     let served: &[Request<'_>] = &[
         [
             "PUT",
-            "/data?graph=urn:g",
+            "/data?graph=urn:ex:g",
             "text/turtle",
             "<urn:a> <urn:p> 'colour'@en-GB, [ <urn:q> 1 ] .",
             "",
         ],
         [
             "PUT",
-            "/data?graph=urn:g",
+            "/data?graph=urn:ex:g",
             "text/turtle",
             "<urn:a> <urn:p> 'colour'@en-GB, [ <urn:q> 2 ] .",
             "",
         ],
-        ["POST", "/data?graph=urn:j", "application/rdf+json", rdf_json, ""],
-        ["POST", "/data?default", "application/n-triples", "<urn:b> <urn:p> <urn:a> .", ""],
-        ["POST", "", QUADS, "<urn:b> <urn:p> <urn:a> <urn:h> .", ""],
+        ["POST", "/data?graph=urn:ex:j", "application/rdf+json", rdf_json, ""],
+        ["POST", "/data?default", TRIPLES, "<urn:b> <urn:p> <urn:a> .", ""],
+        ["POST", "", QUADS, "<urn:b> <urn:p> <urn:a> <urn:ex:h> .", ""],
         ["POST", "/update", "", "INSERT DATA { <urn:c> <urn:p> 3 }", ""],
         [
             "POST",
@@ -133,7 +135,7 @@ fn listed_requests_get_the_answers_of_fuseki() {
             "POST",
             "",
             UPDATE,
-            "CREATE GRAPH <urn:g> ; COPY SILENT <urn:typo> TO <urn:g> ; DROP GRAPH <urn:typo>",
+            "CREATE GRAPH <urn:ex:g> ; COPY SILENT <urn:typo> TO <urn:ex:g> ; DROP GRAPH <urn:typo>",
             "",
         ],
         [
@@ -147,7 +149,7 @@ fn listed_requests_get_the_answers_of_fuseki() {
         ["POST", "/query", QUERY, "SELECT ?p ?o { <_:n> ?p ?o }", "text/csv"],
         ["POST", &in_url(""), "", "", "text/csv"],
         ["GET", &in_url("&timeout=10,60"), "", "", "text/csv"],
-        ["GET", &in_url("&default-graph-uri=urn:h"), "", "", "text/csv"],
+        ["GET", &in_url("&default-graph-uri=urn:ex:h"), "", "", "text/csv"],
         ["GET", &in_url("&output=text"), "", "", ""],
         ["GET", &in_url("&output=xml"), "", "", ""],
         ["POST", "/query", FORM, &form, "text/plain"],
@@ -159,35 +161,35 @@ fn listed_requests_get_the_answers_of_fuseki() {
         ["POST", "/query", QUERY, "DESCRIBE <urn:a>", QUADS],
         ["POST", "/query", QUERY, "DESCRIBE <urn:a>", "application/sparql-results+json"],
         ["POST", "/query", QUERY, "DESCRIBE <urn:a>", "application/rdf+thrift"],
-        ["POST", "/query", QUERY, "DESCRIBE ?s { GRAPH <urn:h> { ?s ?p ?o } }", QUADS],
+        ["POST", "/query", QUERY, "DESCRIBE ?s { GRAPH <urn:ex:h> { ?s ?p ?o } }", QUADS],
         ["POST", "/query", QUERY, "CONSTRUCT WHERE { GRAPH ?g { ?s ?p ?o } }", QUADS],
         [
             "POST",
             "/query",
             QUERY,
             "CONSTRUCT { GRAPH ?g { ?s ?p 1 } ?s ?p 2 } { GRAPH ?g { ?s ?p ?o } }",
-            "text/plain",
+            TRIPLES,
         ],
-        ["GET", "/data?graph=urn:g", "", "", "application/rdf+json"],
+        ["GET", "/data?graph=urn:ex:g", "", "", "application/rdf+json"],
         ["GET", "/data", "", "", "text/html"],
         ["POST", "/shacl?default&target=urn:b", "text/turtle", shapes, ""],
-        ["DELETE", "/data?graph=urn:h", "", "", ""],
+        ["DELETE", "/data?graph=urn:ex:h", "", "", ""],
     ];
     let refused: &[Request<'_>] = &[
-        ["POST", "/update", UPDATE, "MOVE <urn:typo> TO <urn:g>", ""],
+        ["POST", "/update", UPDATE, "MOVE <urn:typo> TO <urn:ex:g>", ""],
         [
             "POST",
             "/update",
             UPDATE,
-            "INSERT DATA { <urn:e> <urn:p> 5 } ; ADD <urn:typo> TO <urn:g>",
+            "INSERT DATA { <urn:e> <urn:p> 5 } ; ADD <urn:typo> TO <urn:ex:g>",
             "",
         ],
         ["POST", "/query", QUERY, "SELECT", ""],
         ["POST", "/query", "", "ASK {}", ""],
         ["GET", &in_url("&output=nonsense"), "", "", ""],
-        ["GET", "/data?graph=urn:h", "", "", "text/turtle"],
-        ["DELETE", "/data?graph=urn:h", "", "", ""],
-        ["PUT", "/data?graph=urn:g", "text/turtle", "<urn:a> <urn:p> .", ""],
+        ["GET", "/data?graph=urn:ex:h", "", "", "text/turtle"],
+        ["DELETE", "/data?graph=urn:ex:h", "", "", ""],
+        ["PUT", "/data?graph=urn:ex:g", "text/turtle", "<urn:a> <urn:p> .", ""],
     ];
     for (requests, is_served) in [(served, true), (refused, false)] {
         for request in requests {
