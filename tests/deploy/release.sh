@@ -16,7 +16,9 @@ if [[ -n ${BEAM_ROOTFS:-} ]]; then
     [[ $EUID -eq 0 ]] || skip "BEAM_ROOTFS needs root"
     cp -a "$BEAM_ROOTFS" machine
     # Debian's Python is too old for the wheel, so the machine gets a copy of this one.
-    cp -a --parents "${python%/bin/*}" machine
+    prefix=${python%/bin/*}
+    mkdir -p "machine$prefix"
+    cp -aT "$prefix" "machine$prefix"
     home=/home/user files=$work/machine/home/user system_path=:/usr/sbin:/usr/bin
     enter=(chroot "$work/machine")
 else
