@@ -67,16 +67,16 @@ fn dataset(subjects: std::ops::Range<u64>) -> Dataset {
 }
 
 /// The views have deleted facts and several segments.
-fn loaded(sizes: Sizes) -> (Cluster, Dataset) {
+fn loaded(subjects: u64, sizes: Sizes) -> (Cluster, Dataset) {
     let mut cluster = Cluster::with_replicas(
         REPLICAS,
         sizes
-            .with(Size::BatchRows, 1024)
+            .with(Size::BatchRows, subjects as usize / 3)
             .with(Size::BatchCells, 1 << 20)
             .with(Size::NumberedIds, usize::MAX),
     );
-    cluster.replace(&dataset(0..SUBJECTS - 100));
-    let last = dataset(20..SUBJECTS);
+    cluster.replace(&dataset(0..subjects - 100));
+    let last = dataset(20..subjects);
     cluster.replace(&last);
     (cluster, last)
 }
@@ -96,7 +96,7 @@ fn rows_of(database: &dyn Database, query: &str) -> Vec<String> {
 
 #[test]
 fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
-    let (cluster, dataset) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
+    let (cluster, dataset) = loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1));
     let plain = values::plain(&dataset);
     let mut unsplit = Vec::new();
     for query in SPLIT {
@@ -113,7 +113,8 @@ fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
 
 #[test]
 fn generated_queries_have_their_answers_on_four_replicas() {
-    let (mut cluster, dataset) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
+    // Some queries pair all subjects, and the plain engine must hold their results in memory.
+    let (mut cluster, dataset) = loaded(SUBJECTS / 5, Sizes::tiny().with(Size::SplitWork, 1));
     let before = finished_splits();
     values::compare(&cluster, &dataset, 0..amount(100, 2000));
     assert!(finished_splits() > before + 5, "{} queries were split", finished_splits() - before);
@@ -130,7 +131,7 @@ fn generated_queries_have_their_answers_on_four_replicas() {
 #[test]
 fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
     let (cluster, dataset) =
-        loaded(Sizes::tiny().with(Size::SplitWork, 1).with(Size::SplitBytes, 2048));
+        loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1).with(Size::SplitBytes, 2048));
     let requests = |query: &str| {
         let text = format!("{} {query}", values::PREFIXES);
         let summary = cluster
@@ -156,7 +157,7 @@ fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
 
 #[test]
 fn all_ranges_have_the_time_and_the_rights_of_their_query() {
-    let (cluster, _) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
+    let (cluster, _) = loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1));
     let hidden = String::from_iter(
         (0..200)
             .map(|i| format!("<x:{i}> <http://example.com/text> 'a hidden text, number {i}' . ")),
