@@ -130,13 +130,13 @@ async fn seconds_of_load(client: &Client, path: &Path) -> Result<f64> {
         skipped: None,
         repaired: List::new(None, Path::new(REPAIRED)),
     };
+    let began = client.env().now();
     let job = Job {
-        files: vec![path.into()],
+        files: beam_load::files::find(&[path.into()], &reading.options)?.found,
         reading,
         settings: Settings::new(PATIENCE),
         observer: Arc::new(Stderr),
     };
-    let began = client.env().now();
     Load::new(client, job).run(std::future::pending()).await?;
     Ok((client.env().now() - began).as_secs_f64())
 }
