@@ -8,7 +8,10 @@ export CARGO_TERM_COLOR=never
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 1))}
 export NEXTEST_TEST_THREADS=$RUST_TEST_THREADS
 # With CI=true, a skipped test fails. A plain clone has no ../shared, and skips the tests that need it.
-if [[ -d ../shared/w3c ]]; then export CI=${CI:-true}; fi
+if [[ -d ../shared/w3c && -z ${CI:-} ]]; then
+    # Cargo does not build incrementally with CI=true, and so would not share the build of `cargo test`.
+    export CI=true CARGO_INCREMENTAL=1
+fi
 
 # Simulated clusters sync real files thousands of times, which costs nothing in memory.
 memory=$(df -Pk /dev/shm 2>/dev/null | awk 'END { print $4 + 0 }')

@@ -13,7 +13,7 @@ if [[ ! -x $released/beam ]]; then
     # Its own profile takes longer to build, and without any optimisation two cores cannot run a cluster under load.
     sed -i '/^\[profile/,$d' Cargo.toml
     export CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_LTO=off RUSTC_WORKSPACE_WRAPPER=''
-    cargo build --quiet --release --locked -p beam-node --target-dir ../target
+    CARGO_INCREMENTAL=0 cargo build --quiet --release --locked -p beam-node --target-dir ../target
     mv ../target/release/beam "$released/beam"
     rm -r "$released/source" "$released/target"
 fi
