@@ -8,9 +8,9 @@ use crate::turns::median;
 use anyhow::Result;
 use beam_client::Client;
 use beam_load::list::{List, REPAIRED};
-use beam_load::{Job, Load, Observer, Reading, Settings};
+use beam_load::{Job, Load, Observer, Reading, Settings, Summary};
 use beam_rdf::read::Options;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,6 +43,8 @@ enum Format {
 }
 
 impl Format {
+    const ALL: [Format; 3] = [Format::RdfXml, Format::Turtle, Format::JsonLd];
+
     fn extension(self) -> &'static str {
         match self {
             Format::RdfXml => "rdf",
@@ -82,26 +84,33 @@ impl Format {
             ),
         }
     }
+
+    /// Writes so many records twice. Returns a directory with a file for each, and a file with all.
+    fn write(self, count: usize, home: &Path) -> Result<[PathBuf; 2]> {
+        let extension = self.extension();
+        let records =
+            Vec::from_iter((0..count).map(|number| self.record(&format!("place:{number}"))));
+
+        let whole = home.join(format!("all.{extension}"));
+        std::fs::write(&whole, self.document(&records))?;
+
+        let directory = home.join("records");
+        std::fs::create_dir(&directory)?;
+        for (number, record) in records.chunks(1).enumerate() {
+            let file = directory.join(format!("{number:06}.{extension}"));
+            std::fs::write(file, self.document(record))?;
+        }
+        Ok([directory, whole])
+    }
 }
 
 /// Loads so many records in each format, in the last datacenter, until queries see them. Each load
 /// has a new cluster.
 pub async fn measure(profile: Profile, files: usize) -> Result<Figures> {
     let mut figures = Figures::new("wan");
-    for format in [Format::RdfXml, Format::Turtle, Format::JsonLd] {
+    for format in Format::ALL {
         let home = tempfile::tempdir()?;
-        let (directory, whole) =
-            (home.path().join("records"), home.path().join(format!("all.{}", format.extension())));
-        let records =
-            Vec::from_iter((0..files).map(|number| format.record(&format!("place:{number}"))));
-        std::fs::write(&whole, format.document(&records))?;
-        std::fs::create_dir(&directory)?;
-        for (number, record) in records.chunks(1).enumerate() {
-            std::fs::write(
-                directory.join(format!("{number:06}.{}", format.extension())),
-                format.document(record),
-            )?;
-        }
+        let [directory, whole] = format.write(files, home.path())?;
 
         let [mut of_many, mut of_one] = [Vec::new(), Vec::new()];
         for _ in 0..TURNS {
@@ -119,24 +128,52 @@ async fn seconds_on_new_cluster(profile: &Profile, path: &Path) -> Result<f64> {
     let sites = cluster.sites("urn:beam:bench:wan").await?;
     cluster.wait_until_healthy(&sites).await?;
     cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
-    let seconds = seconds_of_load(&sites[sites.len() - 1].client, path).await?;
+
+    let client = &sites[sites.len() - 1].client;
+    let began = client.env().now();
+    load(client, path).await?;
+    let seconds = (client.env().now() - began).as_secs_f64();
+
     super::stop(cluster, sites).await;
     Ok(seconds)
 }
 
-async fn seconds_of_load(client: &Client, path: &Path) -> Result<f64> {
+async fn load(client: &Client, path: &Path) -> Result<Summary> {
     let reading = Reading {
         options: Options::default(),
         skipped: None,
         repaired: List::new(None, Path::new(REPAIRED)),
     };
-    let began = client.env().now();
     let job = Job {
         files: beam_load::files::find(&[path.into()], &reading.options)?.found,
         reading,
         settings: Settings::new(PATIENCE),
         observer: Arc::new(Stderr),
     };
-    Load::new(client, job).run(std::future::pending()).await?;
-    Ok((client.env().now() - began).as_secs_f64())
+    Load::new(client, job).run(std::future::pending()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = ".ci/long large"]
+    async fn the_directory_and_the_single_file_have_the_same_number_of_facts() -> Result<()> {
+        let profile = Profile::load("us")?;
+        let cluster = Cluster::start(&profile, profile.emulate()?, LogNodes::WithOthers).await?;
+        let sites = cluster.sites("urn:beam:bench:wan").await?;
+        cluster.wait_until_healthy(&sites).await?;
+
+        for format in Format::ALL {
+            let home = tempfile::tempdir()?;
+            let [directory, whole] = format.write(3, home.path())?;
+            for (path, files) in [(directory, 3), (whole, 1)] {
+                let loaded = load(&sites[0].client, &path).await?;
+                assert_eq!((loaded.files.len(), loaded.facts()), (files, 3 * 55), "{path:?}");
+            }
+        }
+        crate::wan::stop(cluster, sites).await;
+        Ok(())
+    }
 }
