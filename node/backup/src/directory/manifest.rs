@@ -73,9 +73,13 @@ pub enum ManifestError {
         source: io::Error,
     },
     /// The directory has no backup.
-    #[error("{} is not a backup: it has no {MANIFEST}", .path.display())]
+    #[error(
+        "found no backup, because {} does not exist: name the directory that the backup was \
+         written to",
+        .path.join(MANIFEST).display()
+    )]
     NoBackup {
-        /// The directory.
+        /// The directory that lacks its manifest.
         path: PathBuf,
     },
     /// The manifest is damaged.

@@ -197,6 +197,16 @@ async fn verify_if_any(directory: &Path) -> bool {
     }
 }
 
+#[test]
+fn a_directory_without_a_backup_is_refused_with_advice() {
+    let error = super::database::check(Path::new("missing")).unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "found no backup, because missing/base/manifest.json does not exist: name the directory \
+         that the backup was written to"
+    );
+}
+
 #[tokio::test]
 async fn damage_is_named_and_never_restored() {
     let directory = tempfile::tempdir().unwrap();
