@@ -52,6 +52,12 @@ pub trait Disk: Debug + Send + Sync + 'static {
     fn open(&self, name: &str) -> io::Result<DiskFile>;
     /// Renames a file, replacing any of the new name. Durable after [`Disk::sync_dir`].
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+    /// Puts a draft in the place of a file, durably. The caller must have synced the draft, so that
+    /// a crash leaves all of the old content or all of the new.
+    fn replace(&self, draft: &str, name: &str) -> io::Result<()> {
+        self.rename(draft, name)?;
+        self.sync_dir()
+    }
     /// Removes a file. Durable after [`Disk::sync_dir`].
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Makes created, renamed and removed names durable.

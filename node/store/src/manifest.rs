@@ -75,8 +75,7 @@ pub(super) fn write(files: &Files, state: &Whole) -> Result<usize> {
         if has_new_files {
             files.disk.sync_dir()?;
         }
-        files.disk.rename(NEW_NAME, NAME)?;
-        files.disk.sync_dir()
+        files.disk.replace(NEW_NAME, NAME)
     };
     switch().map_err(|why| io::Error::other(format!("replacing the manifest failed: {why}")))?;
     Ok(bytes.len())

@@ -78,8 +78,7 @@ impl MarkerFile {
         file.write(0, bytes)?;
         file.sync_data()?;
         file.close()?;
-        disk.rename(self.temporary_name, self.name)?;
-        Ok(disk.sync_dir()?)
+        Ok(disk.replace(self.temporary_name, self.name)?)
     }
 
     pub fn remove(&self, disk: &dyn Disk) -> Result<(), StoreError> {

@@ -149,8 +149,7 @@ impl JournalFile {
         let file = disk.create(NEW_JOURNAL)?;
         named(file.write(0, &vec![0; blocks as usize * BLOCK_BYTES]))?;
         named(file.sync_data())?;
-        disk.rename(NEW_JOURNAL, JOURNAL)?;
-        disk.sync_dir()?;
+        disk.replace(NEW_JOURNAL, JOURNAL)?;
         Ok(Self { file, blocks, next: 0, previous: Checksum::default(), is_clear: true })
     }
 

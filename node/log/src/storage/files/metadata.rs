@@ -168,8 +168,7 @@ impl MetadataFile {
         let db = Some(database(disk.create(NEW_METADATA)?, NEW_METADATA)?);
         let mut file = Self { db, written: Values::new(), written_leaders: Values::new() };
         file.save(metadata)?;
-        disk.rename(NEW_METADATA, METADATA)?;
-        disk.sync_dir()?;
+        disk.replace(NEW_METADATA, METADATA)?;
         Ok(file)
     }
 

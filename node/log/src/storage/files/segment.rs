@@ -61,9 +61,7 @@ impl Segment {
         let write = db.begin_write().at(NEW_SEGMENT)?;
         segment_rows::create_table(&write, NEW_SEGMENT)?;
         write.commit().at(NEW_SEGMENT)?;
-        let name = file_name(record);
-        disk.rename(NEW_SEGMENT, &name)?;
-        disk.sync_dir()?;
+        disk.replace(NEW_SEGMENT, &file_name(record))?;
         Ok(Self { record, disk, file: RwLock::new(File::Writing(db)) })
     }
 
