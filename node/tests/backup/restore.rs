@@ -66,6 +66,7 @@ fn a_directory_backup_is_listed_and_restored_like_a_continuous_one() {
     );
     fails(&successor.run(&format!("serve {flags} --to -1m")), 1, &["give --to a version"]);
     fails(&successor.run(&format!("serve {flags} --to 1.999")), 1, &["It has versions 1."]);
+    assert!(!successor.home.path().join("topology.toml").exists(), "a refusal leaves no database");
     assert!(successor.serve_until_ready(&flags).contains("as the successor"));
     let (earlier_epoch, _) = successor.insert_value(4);
     successor.has("1 2 3 4");

@@ -100,7 +100,7 @@ pub fn run(args: Args) -> Result<()> {
         if !args.topology.exists() {
             find_files(&args.files, &args.read.reading(&args.files)?.options)?;
             args.check_port()?;
-            cluster_name = args.backup.cluster(&env).await?;
+            cluster_name = args.backup.check_for_new_node(&env).await?;
         }
         let folder = Folder::open(&args.topology, args.datacenter.as_ref(), cluster_name.as_ref())?;
         let data = node_directory(&folder.data, &folder.node.name);

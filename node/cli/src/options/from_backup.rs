@@ -93,10 +93,17 @@ impl Origin {
 }
 
 impl FromBackupArgs {
-    /// The name of the cluster in the backup; none without the flags.
-    pub async fn cluster(&self, env: &Env) -> Result<Option<Name>> {
+    /// Refuses a restore that a new single node could not make, and changes nothing. Returns the
+    /// name of the cluster in the backup; none without the flags.
+    pub async fn check_for_new_node(&self, env: &Env) -> Result<Option<Name>> {
         let Some(bucket) = self.open()? else { return Ok(None) };
-        Ok(Backup::open(env, &bucket, None).await?.cluster().cloned())
+        let backup = Backup::open(env, &bucket, None).await?;
+
+        if let Some(request) = self.usage(&self.origin(env, &bucket, None)).request() {
+            refuse_future(env, request.goal)?;
+            request.plan(&backup).await?;
+        }
+        Ok(backup.cluster().cloned())
     }
 
     /// What a node does with a backup; none without the flags.
@@ -110,14 +117,7 @@ impl FromBackupArgs {
         let Some(bucket) = self.open()? else { return Ok(None) };
         let path = data.join(FILE);
         let found = read(&path)?;
-        let origin = Origin {
-            url: bucket.url().to_owned(),
-            to: self.to.clone().map(|(text, _)| text),
-            goal: self.goal(env),
-            is_standby: self.follow.is_some(),
-            was_standby: found.as_ref().is_some_and(|found| found.is_standby),
-            is_copy: self.copy,
-        };
+        let origin = self.origin(env, &bucket, found.as_ref());
         let is_available = match &found {
             Some(found) if found.has_flags_of(&origin) => {
                 return Ok(Some(FromBackup { bucket, usage: self.usage(found) }));
@@ -155,6 +155,17 @@ impl FromBackupArgs {
              start with --restore-from {url} --copy"
         );
         Ok(Some(bucket))
+    }
+
+    fn origin(&self, env: &Env, bucket: &Bucket, earlier: Option<&Origin>) -> Origin {
+        Origin {
+            url: bucket.url().to_owned(),
+            to: self.to.clone().map(|(text, _)| text),
+            goal: self.goal(env),
+            is_standby: self.follow.is_some(),
+            was_standby: earlier.is_some_and(|earlier| earlier.is_standby),
+            is_copy: self.copy,
+        }
     }
 
     fn usage(&self, origin: &Origin) -> BackupUse {
@@ -216,15 +227,20 @@ async fn check_restore(
     topology: &Topology,
     request: RestoreRequest,
 ) -> Result<()> {
-    if let Goal::Time(time) = request.goal {
+    refuse_future(env, request.goal)?;
+    if topology.single_node().is_some() || request.kind == RestoreKind::Promotion {
+        request.plan(&Backup::open(env, bucket, Some(&topology.cluster)).await?).await?;
+    }
+    Ok(())
+}
+
+fn refuse_future(env: &Env, goal: Goal) -> Result<()> {
+    if let Goal::Time(time) = goal {
         let now = Timestamp::from_unix(env.unix_time());
         ensure!(
             time <= now,
             "--to {time} is in the future: leave it out to restore the newest version"
         );
-    }
-    if topology.single_node().is_some() || request.kind == RestoreKind::Promotion {
-        request.plan(&Backup::open(env, bucket, Some(&topology.cluster)).await?).await?;
     }
     Ok(())
 }
