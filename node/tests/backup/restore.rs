@@ -56,6 +56,9 @@ fn a_directory_backup_is_listed_and_restored_like_a_continuous_one() {
     let (_, third) = live.insert_value(3);
     succeeds(&live.run(&format!("backup {backup}")));
     assert!(succeeds(&live.run("backup list backup")).ends_with(&format!(" to 1.{third}\n")));
+    assert!(succeeds(&live.run(&format!("verify-backup file://{backup}"))).contains("intact"));
+    fails(&live.run("backup topology.toml"), 1, &["topology.toml is a file"]);
+    fails(&live.run("verify-backup topology.toml"), 1, &["found no backup"]);
 
     let mut successor = Site::empty_folder();
     let flags = format!("--restore-from {backup}");

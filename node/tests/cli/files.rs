@@ -22,6 +22,9 @@ fn files_of_all_kinds_are_loaded() {
     let in_graph = "SELECT (COUNT(*) AS ?n) { GRAPH <urn:g> { ?s <urn:p> ?o } }";
     assert!(succeeds(&cluster.beam(&["query", in_graph, "--format", "tsv"])).contains("\n3"));
 
+    std::fs::create_dir(cluster.home.path().join("nothing")).unwrap();
+    fails(&cluster.beam(&["load", "nothing"]), 1, &["there is no RDF file in nothing:"]);
+
     cluster.file("empty.nt", "");
     says(&cluster.beam(&["load", "empty.nt"]), &["warning: empty.nt has no facts"]);
 

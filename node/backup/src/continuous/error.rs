@@ -19,8 +19,9 @@ pub enum ContinuousError {
     Cluster(#[from] CallError),
     /// The bucket has no backup.
     #[error(
-        "{url} has no continuous backup: check the URL. `beam backup DIR` writes a single copy, and `beam backup file:///DIR` \
-         a continuous one. If its objects were deleted, see docs/recover/backup.md"
+        "{url} does not exist, or has no continuous backup: check the URL. `beam backup DIR` \
+         writes a single copy, and `beam backup file:///DIR` a continuous one. If its objects \
+         were deleted, see docs/recover/backup.md"
     )]
     Empty {
         /// The URL of the bucket.

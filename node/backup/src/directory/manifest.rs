@@ -178,7 +178,9 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
     let path = directory.join(MANIFEST);
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(e) if matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            return Ok(None);
+        }
         Err(e) => return at(&path, Err(e)),
     };
     let damaged = |why: String| ManifestError::Damaged { path: path.clone(), why };

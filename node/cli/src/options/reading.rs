@@ -169,7 +169,8 @@ pub fn find_files(paths: &[PathBuf], options: &Options) -> Result<Files> {
     if files.found.is_empty() && !paths.is_empty() {
         name_others(&files.others);
         bail!(
-            "there is no RDF file: names end in {}, .n3 or .zip",
+            "there is no RDF file in {}: names end in {}, .n3 or .zip",
+            Vec::from_iter(paths.iter().map(|path| path.display().to_string())).join(", "),
             Format::NAMES.map(|name| format!(".{name}")).join(", ")
         );
     }

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use beam_backup::bucket::{Bucket, Credentials, Keys, is_url};
+use beam_backup::directory::DirectoryBackup;
 use beam_wire::message::log::LogIdentity;
 use beam_wire::time::parse_duration;
 use std::path::{Path, PathBuf};
@@ -43,6 +44,13 @@ impl BucketArgs {
 pub fn is_continuous(target: &Path) -> bool {
     target.to_str().is_some_and(is_url)
         || ["epochs", "owner", "bases"].iter().any(|folder| target.join(folder).is_dir())
+}
+
+/// The path of the directory backup that a `file:` URL names; none for any other target.
+pub fn directory_backup_at(target: &Path) -> Option<PathBuf> {
+    let url = target.to_str().filter(|text| is_url(text))?;
+    let path = Bucket::url_of(url).ok()?;
+    DirectoryBackup::is_at(&path).then(|| path.into())
 }
 
 /// Parses the time between two looks into a bucket.

@@ -1,6 +1,6 @@
 //! `beam backup`, `beam verify-backup` and `beam restore`: database backups in a directory.
 
-use super::bucket::{BucketArgs, is_continuous};
+use super::bucket::{BucketArgs, directory_backup_at, is_continuous};
 use super::restoring::{BackupArgs, RestoreArgs, Restoring};
 use crate::client::connection::topology_at;
 use crate::commands::log::backup::{damage_document, make_log};
@@ -26,6 +26,11 @@ use std::time::Duration;
 
 /// Creates a backup, or brings it up to date.
 pub fn backup(args: BackupArgs) -> Result<()> {
+    ensure!(
+        !args.directory.is_file(),
+        "{} is a file: name a directory for the backup",
+        args.directory.display()
+    );
     runtime()?.block_on(async {
         let (env, source) = super::connect(&args.connection).await?;
         let progress = spinner();
@@ -124,7 +129,10 @@ pub struct VerifyArgs {
 }
 
 /// Checks all files of a backup.
-pub fn verify_backup(args: VerifyArgs) -> Result<()> {
+pub fn verify_backup(mut args: VerifyArgs) -> Result<()> {
+    if let Some(directory) = directory_backup_at(&args.directory) {
+        args.directory = directory;
+    }
     if is_continuous(&args.directory) {
         return runtime()?.block_on(super::inspect::verify(
             &args.directory,
