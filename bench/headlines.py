@@ -426,7 +426,10 @@ def parse_options() -> argparse.Namespace:
     if options.countries and not options.countries.is_file():
         parser.error(f"there is no file {options.countries}")
 
-    options.parts = options.parts or [name for name in PARTS if name not in lacking]
+    if not options.parts:
+        options.parts = [name for name in PARTS if name not in lacking]
+        for name in lacking:
+            print(f"The part {name} is left out, because it needs --{NEEDS[name]}.", file=sys.stderr)
     return options
 
 
