@@ -1,5 +1,5 @@
-//! Typed calls to the other roles: the only way in which log, view and api speak to one another,
-//! also within one process.
+//! Typed calls to log nodes and views, which choose the node that answers. Roles use them within
+//! one process, too.
 //!
 //! [`log::RemoteLog`] appends, reads and asks, at whichever log node answers. [`view::RemoteViews`]
 //! keeps the table of all views and their reports, and calls one of them. [`copy`] receives all
