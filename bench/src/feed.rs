@@ -25,13 +25,28 @@ const SMALL_IN_FLIGHT: usize = 64;
 #[derive(clap::Args)]
 pub struct Args {
     /// Number of small transactions, which have one fact each
-    #[arg(long, default_value_t = 100_000, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 100_000,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
     small: u64,
     /// Number of facts that are loaded in large transactions, and then dropped in one
-    #[arg(long, default_value_t = 3_000_000, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 3_000_000,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u64).range(1..)
+    )]
     facts: u64,
     /// How often each way reads each case
-    #[arg(long, default_value_t = 3, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 3,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     turns: u16,
 }
 

@@ -26,7 +26,12 @@ const LISTINGS: usize = 5;
 #[derive(clap::Args)]
 pub struct Args {
     /// The numbers of graphs to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [50_000, 500_000], value_parser = clap::value_parser!(u64).range(4 * TURNS..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [50_000, 500_000],
+        value_parser = clap::value_parser!(u64).range(4 * TURNS..)
+    )]
     graphs: Vec<u64>,
     /// The numbers of partitions to measure
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2])]

@@ -31,10 +31,21 @@ pub struct Args {
     #[arg(long, value_name = "PATH")]
     oxigraph: Option<PathBuf>,
     /// How often each way is measured with each number in flight, for 0.2 s
-    #[arg(long, default_value_t = 25, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 25,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     turns: u16,
     /// Queries in flight; over HTTP each has a connection
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 32, 64, 128, 256], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1, 16, 32, 64, 128, 256],
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u16).range(1..=256)
+    )]
     in_flight: Vec<u16>,
     /// Rows of the large result
     #[arg(long, default_value_t = 300_000)]

@@ -29,7 +29,12 @@ pub struct Args {
     /// RDF with facts in the default graph, in any format of `beam load`
     file: PathBuf,
     /// How often each way answers 200 queries
-    #[arg(long, default_value_t = 25, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 25,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     turns: u16,
     /// What the tool `search` looks for
     #[arg(long, default_value = "river")]

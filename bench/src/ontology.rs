@@ -27,7 +27,12 @@ pub struct Args {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// The numbers of partitions to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1, 2],
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     partitions: Vec<u32>,
 }
 

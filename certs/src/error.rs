@@ -22,7 +22,12 @@ pub enum CertError {
     Malformed { what: String, why: String },
     #[error("the certificate of {who} expired at {}; issue a new one", utc(*since))]
     Expired { who: String, since: Duration },
-    #[error("the certificate of {who} is not valid before {}, but the local time is {}; check the clocks", utc(*from), utc(*now))]
+    #[error(
+        "the certificate of {who} is not valid before {}, but the local time is {}; check the \
+         clocks",
+        utc(*from),
+        utc(*now)
+    )]
     NotYetValid { who: String, from: Duration, now: Duration },
     #[error("the certificate of {who} is signed by a certificate authority that is not in ca.pem")]
     OtherAuthority { who: String },
@@ -43,8 +48,8 @@ pub enum CertError {
     #[error("{what} does not match its private key")]
     KeyMismatch { what: String },
     #[error(
-        "the certificate would be valid until {}, but its certificate authority expires at {}. Choose a shorter \
-         lifetime with --days, or first replace the authority: {}",
+        "the certificate would be valid until {}, but its certificate authority expires at {}. \
+         Choose a shorter lifetime with --days, or first replace the authority: {}",
         utc(*until), utc(*authority), crate::ROLL_AUTHORITY
     )]
     OutlivesAuthority { until: Duration, authority: Duration },

@@ -202,9 +202,11 @@ fn invalid_credentials_are_rejected_locally() {
             .unwrap();
     let early = soon.not_before() - Duration::from_secs(1);
     let error = verifier.check(soon.certificate(), &[], early, verify::Usage::Node).unwrap_err();
-    assert!(
-        matches!(error, CertError::NotYetValid { from, now, .. } if from == soon.not_before() && now == early)
-    );
+    assert!(matches!(
+        error,
+        CertError::NotYetValid { from, now, .. }
+            if from == soon.not_before() && now == early
+    ));
     assert!(error.to_string().contains("check the clocks"));
 }
 

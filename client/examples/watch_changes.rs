@@ -59,7 +59,13 @@ async fn follow(
     let mut versions = Vec::new();
     while versions.len() < count {
         let changes = watch.next().await?;
-        let is_counter = |term: &beam_client::Term| matches!(term, beam_client::Term::Iri(iri) if iri == counter);
+        let is_counter = |term: &beam_client::Term| {
+            matches!(
+                term,
+                beam_client::Term::Iri(iri)
+                    if iri == counter
+            )
+        };
         if changes.facts.iter().any(|change| is_counter(&change.fact[0])) {
             for change in &changes.facts {
                 println!(

@@ -11,7 +11,10 @@ pub const TEXT_BYTES_MAX: usize = 17 << 20;
 
 /// A query or an update exceeds [`TEXT_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the text exceeds the limit of {} MiB: split it, or use `beam load` for data", TEXT_BYTES_MAX >> 20)]
+#[error(
+    "the text exceeds the limit of {} MiB: split it, or use `beam load` for data",
+    TEXT_BYTES_MAX >> 20
+)]
 pub struct TextTooLong;
 
 impl TextTooLong {

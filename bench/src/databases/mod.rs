@@ -13,13 +13,26 @@ pub struct Args {
     #[arg(long, value_name = "MILLIONS", default_value_t = 1.0)]
     facts: f64,
     /// The loaded databases beside the one that is queried
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=DATABASES_MAX as i64))]
+    #[arg(
+        long,
+        default_value_t = 3,
+        value_parser = clap::value_parser!(u16).range(1..=DATABASES_MAX as i64)
+    )]
     neighbours: u16,
     /// The idle databases
-    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(1..=DATABASES_MAX as i64))]
+    #[arg(
+        long,
+        default_value_t = 1000,
+        value_parser = clap::value_parser!(u16).range(1..=DATABASES_MAX as i64)
+    )]
     idle: u16,
     /// The facts in each idle database
-    #[arg(long, value_name = "FACTS", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
+    #[arg(
+        long,
+        value_name = "FACTS",
+        default_value_t = 100,
+        value_parser = clap::value_parser!(u16).range(1..=10_000)
+    )]
     idle_facts: u16,
     /// The number of partitions
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]

@@ -29,7 +29,12 @@ pub struct Args {
     #[command(flatten)]
     workload: Workload,
     /// The numbers of partitions to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 2, 4, 8], value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1, 2, 4, 8],
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     partitions: Vec<u32>,
 }
 

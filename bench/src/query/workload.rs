@@ -19,7 +19,12 @@ pub struct Workload {
     queries: Option<PathBuf>,
     /// The size to measure, in copies of the file's default graph. Each copy has its own names and
     /// texts
-    #[arg(long, default_value_t = 1, requires = "file", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        default_value_t = 1,
+        requires = "file",
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     copies: u32,
     /// The size of the generated facts
     #[arg(long, value_name = "MILLIONS", default_value_t = 2.0, conflicts_with = "file")]

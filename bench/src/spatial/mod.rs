@@ -41,7 +41,12 @@ pub struct Args {
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..))]
     points: u32,
     /// The numbers of partitions to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [1], value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1],
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     partitions: Vec<u32>,
     /// The seed of the places and of the positions in queries
     #[arg(long, default_value_t = 1)]

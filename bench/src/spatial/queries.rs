@@ -73,7 +73,8 @@ pub enum RowOrder {
 impl Query {
     fn new(select: String, sql: String) -> Query {
         let sparql = format!(
-            "PREFIX ex: <{EX}> PREFIX geo: <{GEO}> PREFIX geof: <http://www.opengis.net/def/function/geosparql/> \
+            "PREFIX ex: <{EX}> PREFIX geo: <{GEO}> \
+             PREFIX geof: <http://www.opengis.net/def/function/geosparql/> \
              PREFIX uom: <http://www.opengis.net/def/uom/OGC/1.0/> {select}"
         );
         Query { sparql, sql, order: RowOrder::Any }

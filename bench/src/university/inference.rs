@@ -14,7 +14,8 @@ use anyhow::{Result, ensure};
 use beam_client::{Inference, Position, Row};
 
 const TURNS: u64 = 21;
-const VOCABULARY: &str = "PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
+const VOCABULARY: &str = "PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> \
+    PREFIX owl: <http://www.w3.org/2002/07/owl#>";
 /// Conclusions and premises.
 const RULES: [(&str, &str); 8] = [
     ("?x ?q ?y", "?p rdfs:subPropertyOf+ ?q . ?x ?p ?y"),

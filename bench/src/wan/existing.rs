@@ -50,7 +50,9 @@ pub async fn measure(topology: &Path, args: &Args, json: bool) -> Result<Run> {
     };
     let measured = tokio::select! {
         measured = measuring => measured,
-        interrupted = tokio::signal::ctrl_c() => interrupted.map_err(Into::into).and_then(|()| bail!("interrupted")),
+        interrupted = tokio::signal::ctrl_c() => {
+            interrupted.map_err(Into::into).and_then(|()| bail!("interrupted"))
+        }
     };
     progress.bar.finish_and_clear();
     if measured.is_err() {

@@ -64,7 +64,11 @@ pub struct Args {
     #[arg(long, default_value_t = 1, value_name = "COUNT")]
     faults: usize,
     /// Measure only how long cuts of all shapes interrupt calls, and repeat each cut this often
-    #[arg(long, value_name = "COUNT", conflicts_with_all = ["topology", "etcd", "against", "html", "faults"])]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        conflicts_with_all = ["topology", "etcd", "against", "html", "faults"]
+    )]
     cuts: Option<usize>,
     /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's
     /// datacenter. May be repeated
@@ -75,14 +79,22 @@ pub struct Args {
     clusters: usize,
     /// Measure only bulk writers, and small calls beside them, on links with this capacity in each
     /// direction
-    #[arg(long, value_name = "MBIT", conflicts_with_all = ["cuts", "topology", "etcd", "against", "html", "faults"])]
+    #[arg(
+        long,
+        value_name = "MBIT",
+        conflicts_with_all = ["cuts", "topology", "etcd", "against", "html", "faults"]
+    )]
     mbit: Option<f64>,
     /// With --mbit: what each writer writes
     #[arg(long, default_value_t = 40, value_name = "MIB", requires = "mbit")]
     mib: usize,
     /// Measure only `beam load` of this many small files, compared with one file that has their
     /// facts
-    #[arg(long, value_name = "COUNT", conflicts_with_all = ["mbit", "cuts", "topology", "etcd", "against", "html", "faults"])]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        conflicts_with_all = ["mbit", "cuts", "topology", "etcd", "against", "html", "faults"]
+    )]
     files: Option<usize>,
     /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to
     /// a graph of their own, which is cleared at the end

@@ -12,7 +12,8 @@ use tantivy::schema::{Schema, TEXT};
 use tantivy::{Index, Term, doc};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let texts = std::fs::read_to_string(std::env::args().nth(1).ok_or("usage: tantivy-peer FILE")?)?;
+    let texts =
+        std::fs::read_to_string(std::env::args().nth(1).ok_or("usage: tantivy-peer FILE")?)?;
     let mut schema = Schema::builder();
     let field = schema.add_text_field("text", TEXT);
     let index = Index::create_in_ram(schema.build());
@@ -29,8 +30,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         let line = line?;
         let began = Instant::now();
         let query: Box<dyn Query> = match line.strip_suffix('~') {
-            Some(word) => Box::new(FuzzyTermQuery::new(Term::from_field_text(field, word), 2, true)),
-            None if line.contains('*') => Box::new(RegexQuery::from_pattern(&line.replace('*', ".*"), field)?),
+            Some(word) => {
+                Box::new(FuzzyTermQuery::new(Term::from_field_text(field, word), 2, true))
+            }
+            None if line.contains('*') => {
+                Box::new(RegexQuery::from_pattern(&line.replace('*', ".*"), field)?)
+            }
             None => parser.parse_query(&line)?,
         };
         let hits = searcher.search(&query, &TopDocs::with_limit(10).order_by_score())?;

@@ -119,8 +119,8 @@ pub enum ClientError {
     /// restore has removed. Nothing was committed. Retry once the log has reached that index again,
     /// or use a new key, if no other client uses this one.
     #[error(
-        "nothing was committed: the transaction id is of index {born}, but a recovery or restore has reset the log to {now}; \
-         retry once the log passes index {born}, or use a new id",
+        "nothing was committed: the transaction id is of index {born}, but a recovery or restore \
+         has reset the log to {now}; retry once the log passes index {born}, or use a new id",
         born = .id.born
     )]
     BornAhead {

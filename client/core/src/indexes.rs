@@ -14,7 +14,8 @@ use beam_wire::{Name, Position, Term, TermId, Version};
 
 /// No distance is negative, so an index proposes hardly more than the objects that cannot be
 /// measured.
-const MEETS_NOTHING: &str = "SELECT (COUNT(*) AS ?n) { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } \
+const MEETS_NOTHING: &str = "SELECT (COUNT(*) AS ?n) { { ?s ?p ?o } \
+    UNION { GRAPH ?g { ?s ?p ?o } } \
     FILTER(<http://www.opengis.net/def/function/geosparql/metricDistance>(?o, \
     'POINT(-123.4 -48.9)'^^<http://www.opengis.net/ont/geosparql#wktLiteral>) < 0) }";
 

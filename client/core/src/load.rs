@@ -235,7 +235,9 @@ impl Client {
                         report(LoadEvent::Committed { loaded, complete: complete.add(number) });
                     }
                     // The cluster works, so the others in flight will end soon, and are counted.
-                    Err(error) if ClientError::is_refusal(&error) => refused = refused.or(Some(Box::new(error))),
+                    Err(error) if ClientError::is_refusal(&error) => {
+                        refused = refused.or(Some(Box::new(error)))
+                    }
                     Err(error) => return Err(LoadError::Write { loaded, error: Box::new(error) }),
                 },
                 Some(reason) = probes.next(), if !probes.is_empty() && !writes.is_empty() => {
@@ -252,15 +254,27 @@ impl Client {
                             probe_at = self.env().now() + SILENCE_MAX;
                         }
                         bytes_in_flight += batch.bytes();
-                        let sent = Sent { bytes: batch.bytes(), ahead_bytes: bytes_in_flight, at: self.env().now() };
-                        let writing = self.write_batch(started, batch, named.map(|load| (load, files)), database, options.patience);
+                        let sent = Sent {
+                            bytes: batch.bytes(),
+                            ahead_bytes: bytes_in_flight,
+                            at: self.env().now(),
+                        };
+                        let writing = self.write_batch(
+                            started,
+                            batch,
+                            named.map(|load| (load, files)),
+                            database,
+                            options.patience,
+                        );
                         writes.push(writing.map_ok(move |written| (written, sent)));
                         started += 1;
                     }
                     Some(Err(error)) => failed = Some(error),
                     None => ended = true,
                 },
-                () = self.env().sleep_until(probe_at), if !writes.is_empty() && probes.is_empty() => {
+                () = self.env().sleep_until(probe_at),
+                    if !writes.is_empty() && probes.is_empty() =>
+                {
                     probes.push(self.probe());
                 }
                 else => break,

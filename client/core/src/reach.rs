@@ -239,7 +239,9 @@ impl Client {
             let attempt = tokio::select! {
                 biased;
                 attempt = poll_fn(|cx| take_ended(&mut running, cx)) => attempt,
-                () = env.sleep_until(connect_at.unwrap_or(wake).min(wake).min(deadline)) => continue,
+                () = env.sleep_until(connect_at.unwrap_or(wake).min(wake).min(deadline)) => {
+                    continue
+                }
             };
             let Attempt { node, sent, outcome, took } = attempt;
             let position = asked.iter().position(|name| *name == node);

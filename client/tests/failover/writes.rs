@@ -360,7 +360,11 @@ fn a_generated_id_ahead_of_the_log_is_replaced_and_a_provided_one_is_not() {
             stage.client.transaction_as(id, async |tx| tx.insert(fact(), None)).await.unwrap_err();
         for error in [update, transaction] {
             assert!(
-                matches!(error, ClientError::BornAhead { id: told, now: at } if (told, at) == (id, now)),
+                matches!(
+                    error,
+                    ClientError::BornAhead { id: told, now: at }
+                        if (told, at) == (id, now)
+                ),
                 "{error}"
             );
             assert!(error.is_retryable());

@@ -49,7 +49,12 @@ pub fn record_document(record: &Record) -> Value {
         Action::MoveLeader { to } => ("move_leader", Some(to)),
     };
     json!({
-        "time": record.time.to_string(), "action": action, "node": record.node, "successor": other, "reason": record.reason,
-        "given_up": record.outcome == Outcome::GivenUp, "message": sentence(record),
+        "time": record.time.to_string(),
+        "action": action,
+        "node": record.node,
+        "successor": other,
+        "reason": record.reason,
+        "given_up": record.outcome == Outcome::GivenUp,
+        "message": sentence(record),
     })
 }

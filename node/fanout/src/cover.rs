@@ -232,10 +232,18 @@ mod tests {
             wanted in wanted(),
             choices in proptest::collection::vec(0usize..100, 64),
         ) {
-            let all: Vec<Offer> =
-                partitionings.concat().into_iter().enumerate().map(|(v, (first, last))| offer(v, first, last)).collect();
-            let offers: Vec<Offer> =
-                all.into_iter().zip(&alive).filter(|(_, alive)| **alive).map(|(offer, _)| offer).collect();
+            let all: Vec<Offer> = partitionings
+                .concat()
+                .into_iter()
+                .enumerate()
+                .map(|(v, (first, last))| offer(v, first, last))
+                .collect();
+            let offers: Vec<Offer> = all
+                .into_iter()
+                .zip(&alive)
+                .filter(|(_, alive)| **alive)
+                .map(|(offer, _)| offer)
+                .collect();
             let mut choices = choices.into_iter().cycle();
             let mut choose = |c: &[&Candidate]| choices.next().unwrap() % c.len();
             let served = |point: u64| offers.iter().any(|o| o.range.contains(Point(point)));
@@ -245,10 +253,16 @@ mod tests {
                         let is_wanted = wanted.iter().any(|r| r.contains(point));
                         let asked = parts.iter().filter(|p| p.range.contains(point)).count();
                         prop_assert!(asked <= 1);
-                        prop_assert!(!is_wanted || asked == 1, "{point:?} is wanted and not asked for");
+                        prop_assert!(
+                            !is_wanted || asked == 1,
+                            "{point:?} is wanted and not asked for"
+                        );
                     }
                     for part in parts {
-                        let serves = |o: &Offer| o.candidate.view == part.view && o.range.intersect(&part.range) == Some(part.range);
+                        let serves = |o: &Offer| {
+                            o.candidate.view == part.view
+                                && o.range.intersect(&part.range) == Some(part.range)
+                        };
                         prop_assert!(offers.iter().any(serves));
                         let wanted = within(&wanted, part.range);
                         prop_assert_eq!(wanted.first().map(|r| r.first), Some(part.range.first));
@@ -257,7 +271,9 @@ mod tests {
                 }
                 Err(Uncovered(range)) => {
                     for point in range.first.0..=range.last.0 {
-                        prop_assert!(!served(point) && wanted.iter().any(|r| r.contains(Point(point))));
+                        prop_assert!(
+                            !served(point) && wanted.iter().any(|r| r.contains(Point(point)))
+                        );
                     }
                 }
             }

@@ -64,7 +64,11 @@ impl Fanout {
             } else {
                 "it is slower than its replicas"
             };
-            tracing::warn!(view = %part.view, "view ejected: {reason}. Other views answer instead, and it is probed until it recovers");
+            tracing::warn!(
+                view = %part.view,
+                "view ejected: {reason}. Other views answer instead, and it is probed until it \
+                 recovers"
+            );
             ejector.retain(|view| self.views.names(view));
         }
     }

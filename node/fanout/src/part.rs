@@ -211,7 +211,9 @@ impl<'a> Asked<'a> {
             last_error = last_error.or_else(|| uncovered.map(|error| Failed::new(None, error)));
             let event = tokio::select! {
                 biased;
-                () = &mut enough => return Ok(found.into_iter().max_by_key(Results::len).unwrap_or_default()),
+                () = &mut enough => {
+                    return Ok(found.into_iter().max_by_key(Results::len).unwrap_or_default())
+                }
                 event = events.next(), if !events.is_empty() => event,
                 () = self.fanout.env.sleep_until(wake) => None,
             };

@@ -50,7 +50,11 @@ impl Login {
             "client": self.client,
             "parameters": parameters,
             "authorization_endpoint": endpoints.authorization.as_str(),
-            "token_endpoint": if self.secret.is_some() { "api/login/token" } else { endpoints.token.as_str() },
+            "token_endpoint": if self.secret.is_some() {
+                "api/login/token"
+            } else {
+                endpoints.token.as_str()
+            },
             "jwt": if takes_id_token { "id_token" } else { "access_token" },
         }))
     }

@@ -244,10 +244,18 @@ pub enum TokensError {
     #[error("cannot use {}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
     /// The content of the file is wrong.
-    #[error("{} is not a valid file of tokens: {}. Correct it, or restore a copy", .0.display(), .1)]
+    #[error(
+        "{} is not a valid file of tokens: {}. Correct it, or restore a copy",
+        .0.display(),
+        .1
+    )]
     Invalid(PathBuf, serde_json::Error),
     /// The file has another format.
-    #[error("{} has format {}, and this release reads format {FORMAT}: upgrade it", .0.display(), .1)]
+    #[error(
+        "{} has format {}, and this release reads format {FORMAT}: upgrade it",
+        .0.display(),
+        .1
+    )]
     Newer(PathBuf, u32),
 }
 

@@ -105,8 +105,10 @@ pub(super) async fn append(
                 indexes.iter().for_each(|index| probe::released(epoch, *index));
                 // This node has the entries up to an answer, unless the leader has given that, with
                 // a mark of its own.
-                let newest_mark = LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
-                call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }).await?;
+                let newest_mark =
+                    LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
+                call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark })
+                    .await?;
             }
             item = call.item(), if reads => match item? {
                 None => more = false,
@@ -130,7 +132,13 @@ pub(super) async fn append(
                             appends.clocks.check(&group.env, &proposal.body)?;
                             appends.requests.count();
                         }
-                        let new = queue.push(&group.options.node, appends.class, proposal, forwarded, deadline)?;
+                        let new = queue.push(
+                            &group.options.node,
+                            appends.class,
+                            proposal,
+                            forwarded,
+                            deadline,
+                        )?;
                         pending_bytes += new.bytes;
                         pending.push_back(new);
                     }

@@ -11,7 +11,10 @@ pub enum LogCallError {
     TooLarge { bytes: usize },
     #[error("append queue full: {waiting_bytes} bytes are waiting, the limit is {limit_bytes}")]
     QueueFull { waiting_bytes: usize, limit_bytes: usize },
-    #[error("{me} is not the leader of the log{}", .leader.as_ref().map(|l| format!("; {l} is")).unwrap_or_default())]
+    #[error(
+        "{me} is not the leader of the log{}",
+        .leader.as_ref().map(|l| format!("; {l} is")).unwrap_or_default()
+    )]
     NotLeader { me: Name, leader: Option<Name> },
     /// `elsewhere`: this node does not lead, so another one may reach the quorum.
     #[error("append timed out: {quorum}; the entry may still commit")]

@@ -130,7 +130,9 @@ impl Forwarder {
                     },
                     answer = self.ask(&node.node, call, deadline) => match answer {
                         Ok(answer) => return Ok(answer),
-                        Err(e) if is_transient(&e) => tracing::debug!("the leader {node} refused a call: {e}"),
+                        Err(e) if is_transient(&e) => {
+                            tracing::debug!("the leader {node} refused a call: {e}")
+                        }
                         Err(e) => return Err(e),
                     },
                 },

@@ -89,7 +89,9 @@ impl Places {
             }
             tokio::select! { biased;
                 changed = newest.changed() => {
-                    changed.map_err(|_| CallError::elsewhere(Code::Unavailable, "this log node has stopped"))?;
+                    changed.map_err(|_| {
+                        CallError::elsewhere(Code::Unavailable, "this log node has stopped")
+                    })?;
                 }
                 end = &mut end => return Err(match place.version.epoch < held.epoch {
                     true => lost(&place, &held),

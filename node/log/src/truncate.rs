@@ -192,7 +192,9 @@ impl Truncation {
                 self.stop_sending(upto).await;
             }
             tokio::select! { biased;
-                changed = truncated.changed() => changed.map_err(|_| "the state machine has stopped".to_string())?,
+                changed = truncated.changed() => {
+                    changed.map_err(|_| "the state machine has stopped".to_string())?
+                }
                 upto = self.truncated_elsewhere() => store.set_truncated_elsewhere(upto),
             }
         }

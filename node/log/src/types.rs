@@ -130,7 +130,11 @@ pub fn time_of(entry: &Entry) -> Option<Timestamp> {
 
 /// Whether the fence of an entry is marked.
 pub fn is_marked(entry: &Entry) -> bool {
-    matches!(&entry.payload, openraft::EntryPayload::Normal(LogCommand::Data { body, .. }) if Fence::of(body).is_marked)
+    matches!(
+        &entry.payload,
+        openraft::EntryPayload::Normal(LogCommand::Data { body, .. })
+            if Fence::of(body).is_marked
+    )
 }
 
 /// What readers get for an entry: Raft's own entries and the log's own commands are skips.

@@ -193,7 +193,9 @@ impl ThreadClock {
         thread_local! {
             static CURRENT: ThreadClock = {
                 let thread = fs::read_link("/proc/thread-self").ok();
-                ThreadClock(thread.map(|thread| Path::new("/proc").join(thread).join("stat").into()))
+                ThreadClock(
+                    thread.map(|thread| Path::new("/proc").join(thread).join("stat").into()),
+                )
             };
         }
         CURRENT.with(ThreadClock::clone)

@@ -93,7 +93,11 @@ pub fn reverted(reverted: &Reverted) -> Result<Value, TermError> {
         "deleted": reverted.deleted,
         "conflicts": reverted.conflicts,
         "late_conflicts": reverted.late_conflicts,
-        "listed_conflicts": reverted.listed.iter().map(conflict).collect::<Result<Vec<_>, TermError>>()?,
+        "listed_conflicts": reverted
+            .listed
+            .iter()
+            .map(conflict)
+            .collect::<Result<Vec<_>, TermError>>()?,
     }))
 }
 

@@ -148,7 +148,12 @@ pub(super) fn is_letter(c: char) -> bool {
 /// Whether a name may contain this character (`PN_CHARS`). A name may also contain dots, but not
 /// end with one.
 pub(super) fn is_name_char(c: char) -> bool {
-    let inside = |c| matches!(c, '-' | '_' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}');
+    let inside = |c| {
+        matches!(
+            c,
+            '-' | '_' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}'
+        )
+    };
     inside(c) || is_letter(c)
 }
 

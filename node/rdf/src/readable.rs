@@ -51,7 +51,12 @@ fn write(term: &Term, prefixes: &Prefixes, inside: bool) -> String {
 /// Whether a terminal would obey this character, or show nothing: control characters, line ends,
 /// marks that change the direction of the text, and blanks without width.
 pub fn is_invisible(c: char) -> bool {
-    let hidden = |c| matches!(c, '\u{200B}' | '\u{2028}'..='\u{202E}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{FEFF}');
+    let hidden = |c| {
+        matches!(
+            c,
+            '\u{200B}' | '\u{2028}'..='\u{202E}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{FEFF}'
+        )
+    };
     c.is_control() || hidden(c)
 }
 

@@ -41,7 +41,10 @@ pub fn iri(iri: &str) -> String {
 
 /// Whether a character is for private use, or one of the specials, such as U+FFFD.
 fn is_unassignable(c: char) -> bool {
-    matches!(c, '\u{E000}'..='\u{F8FF}' | '\u{FDD0}'..='\u{FDEF}' | '\u{FFF0}'..='\u{FFFF}' | '\u{F0000}'..)
+    matches!(
+        c,
+        '\u{E000}'..='\u{F8FF}' | '\u{FDD0}'..='\u{FDEF}' | '\u{FFF0}'..='\u{FFFF}' | '\u{F0000}'..
+    )
 }
 
 /// Encodes the characters that a function chooses by their offset.

@@ -332,7 +332,9 @@ impl Node {
     /// Waits until the node must stop or restart.
     pub async fn ended(&self) -> Ending {
         tokio::select! { biased;
-            ended = self.env.tasks().ended() => Ending::Failed(format!("{}: {}", ended.name, ended.why)),
+            ended = self.env.tasks().ended() => {
+                Ending::Failed(format!("{}: {}", ended.name, ended.why))
+            }
             why = self.restart.wait_for(Option::clone) => Ending::Restart(why),
         }
     }

@@ -21,7 +21,10 @@ pub enum Error {
     #[error("invalid base IRI {0}")]
     Base(String),
     /// With its abbreviations written out, the text would be longer than this many bytes.
-    #[error("with its prefixes and repeated terms written out, the text has more than {} MiB", .0 >> 20)]
+    #[error(
+        "with its prefixes and repeated terms written out, the text has more than {} MiB",
+        .0 >> 20
+    )]
     Expansion(usize),
     /// The budget has stopped the parser, and knows why.
     #[error("parsing was stopped")]

@@ -22,19 +22,33 @@ macro_rules! walks {
             /// Visits what is directly below it.
             pub fn $children<'a>(
                 &'a $($mutable)? self,
-                visit: &mut dyn FnMut(Child<&'a $($mutable)? Pattern, &'a $($mutable)? Expression, &'a $($mutable)? Variable>),
+                visit: &mut dyn FnMut(
+                    Child<
+                        &'a $($mutable)? Pattern,
+                        &'a $($mutable)? Expression,
+                        &'a $($mutable)? Variable,
+                    >,
+                ),
             ) {
                 match self {
                     Pattern::Triples(triples) => {
-                        triples.$iter().for_each(|triple| triple.$variables(&mut |v| visit(Child::Variable(v))));
+                        triples.$iter().for_each(|triple| {
+                            triple.$variables(&mut |v| visit(Child::Variable(v)))
+                        });
                     }
                     Pattern::Path(path) => {
                         path.subject.$variables(&mut |v| visit(Child::Variable(v)));
                         path.object.$variables(&mut |v| visit(Child::Variable(v)));
                     }
-                    Pattern::Values(values) => values.variables.$iter().map(Child::Variable).for_each(visit),
-                    Pattern::Sequence(elements) => elements.$iter().for_each(|element| element.$children(visit)),
-                    Pattern::Union(branches) => branches.$iter().map(Child::Pattern).for_each(visit),
+                    Pattern::Values(values) => {
+                        values.variables.$iter().map(Child::Variable).for_each(visit)
+                    }
+                    Pattern::Sequence(elements) => {
+                        elements.$iter().for_each(|element| element.$children(visit))
+                    }
+                    Pattern::Union(branches) => {
+                        branches.$iter().map(Child::Pattern).for_each(visit)
+                    }
                     Pattern::Filter(inner, conditions) => {
                         visit(Child::Pattern(inner));
                         conditions.$iter().map(Child::Expression).for_each(visit);
@@ -55,13 +69,17 @@ macro_rules! walks {
                     }
                     Pattern::OrderBy(inner, keys) => {
                         visit(Child::Pattern(inner));
-                        keys.$iter().for_each(|key| visit(Child::Expression(&$($mutable)? key.expression)));
+                        keys.$iter().for_each(|key| {
+                            visit(Child::Expression(&$($mutable)? key.expression))
+                        });
                     }
                     Pattern::Project(inner, variables) => {
                         visit(Child::Pattern(inner));
                         variables.$iter().map(Child::Variable).for_each(visit);
                     }
-                    Pattern::Distinct(inner) | Pattern::Reduced(inner) | Pattern::Slice(inner, ..) => {
+                    Pattern::Distinct(inner)
+                    | Pattern::Reduced(inner)
+                    | Pattern::Slice(inner, ..) => {
                         visit(Child::Pattern(inner));
                     }
                 }
@@ -69,7 +87,10 @@ macro_rules! walks {
 
             /// Visits each place in it that names a variable, also inside of EXISTS and
             /// sub-selects.
-            pub fn $variables<'a>(&'a $($mutable)? self, visit: &mut dyn FnMut(&'a $($mutable)? Variable)) {
+            pub fn $variables<'a>(
+                &'a $($mutable)? self,
+                visit: &mut dyn FnMut(&'a $($mutable)? Variable),
+            ) {
                 self.$children(&mut |child| match child {
                     Child::Pattern(pattern) => pattern.$variables(visit),
                     Child::Expression(expression) => expression.$variables(visit),
@@ -82,10 +103,18 @@ macro_rules! walks {
             /// Visits what is directly below it.
             pub fn $children<'a>(
                 &'a $($mutable)? self,
-                visit: &mut dyn FnMut(Child<&'a $($mutable)? Pattern, &'a $($mutable)? Expression, &'a $($mutable)? Variable>),
+                visit: &mut dyn FnMut(
+                    Child<
+                        &'a $($mutable)? Pattern,
+                        &'a $($mutable)? Expression,
+                        &'a $($mutable)? Variable,
+                    >,
+                ),
             ) {
                 match self {
-                    Element::Join(pattern) | Element::Lateral(pattern) | Element::Minus(pattern) => {
+                    Element::Join(pattern)
+                    | Element::Lateral(pattern)
+                    | Element::Minus(pattern) => {
                         visit(Child::Pattern(pattern));
                     }
                     Element::Optional(pattern, conditions) => {
@@ -104,7 +133,13 @@ macro_rules! walks {
             /// Visits what is directly below it, from left to right.
             pub fn $children<'a>(
                 &'a $($mutable)? self,
-                visit: &mut dyn FnMut(Child<&'a $($mutable)? Pattern, &'a $($mutable)? Expression, &'a $($mutable)? Variable>),
+                visit: &mut dyn FnMut(
+                    Child<
+                        &'a $($mutable)? Pattern,
+                        &'a $($mutable)? Expression,
+                        &'a $($mutable)? Variable,
+                    >,
+                ),
             ) {
                 match self {
                     Expression::Variable(variable) => visit(Child::Variable(variable)),
@@ -112,11 +147,17 @@ macro_rules! walks {
                     Expression::Or(operands)
                     | Expression::And(operands)
                     | Expression::Call(_, operands)
-                    | Expression::Unknown(_, operands) => operands.$iter().map(Child::Expression).for_each(visit),
-                    Expression::Not(operand) | Expression::Plus(operand) | Expression::Minus(operand) => {
+                    | Expression::Unknown(_, operands) => {
+                        operands.$iter().map(Child::Expression).for_each(visit)
+                    }
+                    Expression::Not(operand)
+                    | Expression::Plus(operand)
+                    | Expression::Minus(operand) => {
                         visit(Child::Expression(operand));
                     }
-                    Expression::Compare(_, operands) => operands.$iter().map(Child::Expression).for_each(visit),
+                    Expression::Compare(_, operands) => {
+                        operands.$iter().map(Child::Expression).for_each(visit)
+                    }
                     Expression::Arithmetic(first, rest) => {
                         visit(Child::Expression(first));
                         rest.$iter().for_each(|(_, operand)| visit(Child::Expression(operand)));
@@ -130,7 +171,10 @@ macro_rules! walks {
             }
 
             /// Visits each place in it that names a variable, also inside of EXISTS.
-            pub fn $variables<'a>(&'a $($mutable)? self, visit: &mut dyn FnMut(&'a $($mutable)? Variable)) {
+            pub fn $variables<'a>(
+                &'a $($mutable)? self,
+                visit: &mut dyn FnMut(&'a $($mutable)? Variable),
+            ) {
                 self.$children(&mut |child| match child {
                     Child::Pattern(pattern) => pattern.$variables(visit),
                     Child::Expression(expression) => expression.$variables(visit),
@@ -141,7 +185,10 @@ macro_rules! walks {
 
         impl TriplePattern {
             /// Visits each place in it that names a variable.
-            pub fn $variables<'a>(&'a $($mutable)? self, visit: &mut dyn FnMut(&'a $($mutable)? Variable)) {
+            pub fn $variables<'a>(
+                &'a $($mutable)? self,
+                visit: &mut dyn FnMut(&'a $($mutable)? Variable),
+            ) {
                 self.subject.$variables(visit);
                 if let Name::Variable(variable) = &$($mutable)? self.predicate {
                     visit(variable);
@@ -152,7 +199,10 @@ macro_rules! walks {
 
         impl TermPattern {
             /// Visits each place in it that names a variable.
-            pub fn $variables<'a>(&'a $($mutable)? self, visit: &mut dyn FnMut(&'a $($mutable)? Variable)) {
+            pub fn $variables<'a>(
+                &'a $($mutable)? self,
+                visit: &mut dyn FnMut(&'a $($mutable)? Variable),
+            ) {
                 match self {
                     TermPattern::Variable(variable) => visit(variable),
                     TermPattern::Triple(triple) => triple.$variables(visit),

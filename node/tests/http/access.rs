@@ -179,7 +179,8 @@ fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
             (
                 "application/rdf+xml",
                 format!(
-                    "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#'>{properties}</r:RDF>"
+                    "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#'>\
+                     {properties}</r:RDF>"
                 ),
             ),
             (

@@ -82,7 +82,10 @@ fn only_admins_see_the_values_of_settings_and_each_change_is_audited() {
         .expect(200);
     recorded(
         audit,
-        &json!({ "user": "ann", "selection": { "setting": ["ontology-graphs"], "value": ["urn:secret"] } }),
+        &json!({
+            "user": "ann",
+            "selection": { "setting": ["ontology-graphs"], "value": ["urn:secret"] },
+        }),
     );
     post(&beam, "/api/indexes?kind=spatial&predicate=urn:p").bearer_auth(&admin).expect(200);
     recorded(
@@ -92,7 +95,11 @@ fn only_admins_see_the_values_of_settings_and_each_change_is_audited() {
     post(&beam, "/api/copy?from=default&to=copy").bearer_auth(&admin).expect(200);
     recorded(
         audit,
-        &json!({ "user": "ann", "database": "copy", "selection": { "from": ["default"], "to": ["copy"] } }),
+        &json!({
+            "user": "ann",
+            "database": "copy",
+            "selection": { "from": ["default"], "to": ["copy"] },
+        }),
     );
 
     for request in [beam.get("/api/settings"), beam.get("/api/settings").bearer_auth(&writer)] {

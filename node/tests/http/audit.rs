@@ -38,20 +38,38 @@ fn each_request_is_one_line_however_it_ends() {
     let version = written.header("beam-version");
     recorded(
         file,
-        &json!({ "user": "alice", "method": "PUT", "graph": "urn:g", "rows": 2000, "version": version }),
+        &json!({
+            "user": "alice",
+            "method": "PUT",
+            "graph": "urn:g",
+            "rows": 2000,
+            "version": version,
+        }),
     );
     let trace = "0a".repeat(16);
     let asked =
         beam.query("ASK {}").header("traceparent", format!("00-{trace}-{}-01", "0b".repeat(8)));
     asked.header("x-forwarded-for", "192.0.2.7").expect(200);
-    let expected = json!({ "address": "192.0.2.7", "anonymous": true, "trace": trace, "text_sha256": ASK_HASH, "outcome": "ok" });
+    let expected = json!({
+        "address": "192.0.2.7",
+        "anonymous": true,
+        "trace": trace,
+        "text_sha256": ASK_HASH,
+        "outcome": "ok",
+    });
     assert!(recorded(file, &expected)["time"].as_str().unwrap().ends_with('Z'));
 
     let update = "CLEAR ALL # \"}\n{\"user\": \"eve\"}";
     beam.update(update).bearer_auth(&reader).expect(403);
     recorded(
         file,
-        &json!({ "user": "bob", "operation": "update", "status": 403, "outcome": "denied", "text": update }),
+        &json!({
+            "user": "bob",
+            "operation": "update",
+            "status": 403,
+            "outcome": "denied",
+            "text": update,
+        }),
     );
     beam.get("/store?graph=urn:g").bearer_auth("wrong").expect(401);
     let refused = recorded(

@@ -260,7 +260,11 @@ fn the_audit_file_has_the_selection_the_transaction_and_the_version() {
     assert!(id.is_string());
     recorded(
         file,
-        &json!({ "action": "COMMIT", "transaction": id, "version": committed.header("beam-version") }),
+        &json!({
+            "action": "COMMIT",
+            "transaction": id,
+            "version": committed.header("beam-version"),
+        }),
     );
 
     beam.query("ASK {}").bearer_auth(&stranger).expect(404);

@@ -215,10 +215,18 @@ impl Federated {
         assert_eq!(self.query(query).rows(), "");
         let received = self.received();
         let number = received.split(['?', ')']).find(|name| name.starts_with("key_")).unwrap();
-        let integer = |n| json!({ "type": "literal", "value": n, "datatype": oxrdf::vocab::xsd::INTEGER.as_str() });
-        self.respond_with(&[
-            json!({ "r": integer("1"), number: integer("0"), "c": { "type": "uri", "value": "x:c" } }),
-        ]);
+        let integer = |n| {
+            json!({
+                "type": "literal",
+                "value": n,
+                "datatype": oxrdf::vocab::xsd::INTEGER.as_str(),
+            })
+        };
+        self.respond_with(&[json!({
+            "r": integer("1"),
+            number: integer("0"),
+            "c": { "type": "uri", "value": "x:c" },
+        })]);
         assert_eq!(self.query(query).rows(), "true,x:c");
 
         let keys = "VALUES (?r ?n) { (1 'a'@en) (1 'b'@en) (2 'c'@en) (3 'a'@en) (4 'a'@en) (5 \
@@ -285,7 +293,10 @@ impl Federated {
         let count = || {
             gateway.query(&self.text("SELECT (COUNT(*) AS ?count) { NAMES }")).bearer_auth(&token)
         };
-        let row = json!({ "c": { "type": "uri", "value": "x:c" }, "n": { "type": "literal", "value": "a".repeat(1 << 16) } });
+        let row = json!({
+            "c": { "type": "uri", "value": "x:c" },
+            "n": { "type": "literal", "value": "a".repeat(1 << 16) },
+        });
         self.respond_with(&vec![row.clone(); 16]);
         assert_eq!(count().rows(), "16");
 

@@ -42,7 +42,13 @@ fn tokens_are_writers_and_undo_only_within_their_rights() {
     values("2999-01-01T00:00Z").refused(409, "in the future");
     values("noon").refused(400, "-10m");
 
-    let change = json!({ "change": "deleted", "subject": "<urn:a>", "predicate": "<urn:p>", "object": "\"<b>\"", "graph": "<urn:g>" });
+    let change = json!({
+        "change": "deleted",
+        "subject": "<urn:a>",
+        "predicate": "<urn:p>",
+        "object": "\"<b>\"",
+        "graph": "<urn:g>",
+    });
     let difference = get(&format!("/api/difference?after={version}&graph=urn:g"), &confined);
     assert_eq!((&difference["changes"], &difference["complete"]), (&json!([change]), &json!(true)));
     assert_eq!(get(&format!("/api/difference?after={time}&limit=1"), &reader)["complete"], false);

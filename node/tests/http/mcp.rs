@@ -142,7 +142,8 @@ fn follows_the_protocol(client: Assistant<'_>) {
 
     let stateless = |revision: &str, method: &str| {
         let envelope = json!({
-            "io.modelcontextprotocol/protocolVersion": revision, "io.modelcontextprotocol/clientCapabilities": {},
+            "io.modelcontextprotocol/protocolVersion": revision,
+            "io.modelcontextprotocol/clientCapabilities": {},
         });
         let request = client.request(method, json!({ "_meta": envelope, "name": "schema" }));
         request.header("mcp-protocol-version", revision).header("mcp-method", method)
@@ -318,7 +319,10 @@ fn keeps_to_rights(reader: Assistant<'_>, anonymous: Assistant<'_>) {
         "may not read",
     );
     anonymous.gets("describe", json!({ "resource": "urn:beam:config" }), &["No fact"]);
-    let bound = json!({ "query": "SELECT * { GRAPH ?g { ?s ?p ?o } }", "bindings": { "g": "<urn:beam:config>" } });
+    let bound = json!({
+        "query": "SELECT * { GRAPH ?g { ?s ?p ?o } }",
+        "bindings": { "g": "<urn:beam:config>" },
+    });
     anonymous.fails("query", bound, "may not read");
     Assistant { token: Some("wrong"), ..reader }.request("ping", json!({})).refused(401, "unknown");
 }

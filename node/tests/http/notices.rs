@@ -3,7 +3,8 @@
 use crate::cluster::{Expect, Home, Server};
 use std::io::Read;
 
-const PREFIXES: &str = "PREFIX geo: <http://www.opengis.net/ont/geosparql#> PREFIX geof: <http://www.opengis.net/def/function/geosparql/>";
+const PREFIXES: &str = "PREFIX geo: <http://www.opengis.net/ont/geosparql#> \
+    PREFIX geof: <http://www.opengis.net/def/function/geosparql/>";
 const PLACES: &str = "?s geo:asWKT ?w FILTER(geof:sfWithin(?w, 'BOX(0 0,9 9)'^^geo:wktLiteral))";
 /// The value ends a comment and a line, and has a quote.
 const SAYS: &str = "could not use 1 value. It is \"--> \"x\": invalid WKT at character 1";

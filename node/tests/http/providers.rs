@@ -18,8 +18,13 @@ fn providers() -> [Provider; 5] {
     let keycloak = Provider {
         heading: "Keycloak",
         editor: json!({
-            "iss": "https://id.example.org/realms/company", "aud": ["beam", "account"], "azp": "beam-page", "typ": "Bearer",
-            "realm_access": { "roles": ["offline_access", "editor"] }, "scope": "openid beam email", "email_verified": false,
+            "iss": "https://id.example.org/realms/company",
+            "aud": ["beam", "account"],
+            "azp": "beam-page",
+            "typ": "Bearer",
+            "realm_access": { "roles": ["offline_access", "editor"] },
+            "scope": "openid beam email",
+            "email_verified": false,
         }),
         refused: vec![
             (json!({ "aud": null, "azp": "$(id)" }), "--audience CLIENT_ID --audience-claim azp"),
@@ -37,8 +42,13 @@ fn providers() -> [Provider; 5] {
     let entra = Provider {
         heading: "Entra ID",
         editor: json!({
-            "iss": "https://login.microsoftonline.com/TENANT_ID/v2.0", "aud": "API_CLIENT_ID", "azp": "PAGE_CLIENT_ID",
-            "roles": ["Editor"], "scp": "use", "ver": "2.0", "_claim_names": { "groups": "src1" },
+            "iss": "https://login.microsoftonline.com/TENANT_ID/v2.0",
+            "aud": "API_CLIENT_ID",
+            "azp": "PAGE_CLIENT_ID",
+            "roles": ["Editor"],
+            "scp": "use",
+            "ver": "2.0",
+            "_claim_names": { "groups": "src1" },
         }),
         refused: vec![
             (
@@ -55,8 +65,12 @@ fn providers() -> [Provider; 5] {
     let auth0 = Provider {
         heading: "Auth0",
         editor: json!({
-            "iss": "https://company.eu.auth0.com/", "sub": "auth0|1", "azp": "PAGE_CLIENT_ID", "permissions": ["write"],
-            "aud": ["https://beam.example.org/mcp", "https://company.eu.auth0.com/userinfo"], "scope": "openid offline_access",
+            "iss": "https://company.eu.auth0.com/",
+            "sub": "auth0|1",
+            "azp": "PAGE_CLIENT_ID",
+            "permissions": ["write"],
+            "aud": ["https://beam.example.org/mcp", "https://company.eu.auth0.com/userinfo"],
+            "scope": "openid offline_access",
         }),
         refused: vec![(
             json!({ "permissions": [] }),
@@ -66,16 +80,24 @@ fn providers() -> [Provider; 5] {
     let google = Provider {
         heading: "Google",
         editor: json!({
-            "iss": "https://accounts.google.com", "aud": "PAGE_CLIENT_ID", "azp": "PAGE_CLIENT_ID", "hd": "example.org",
-            "email": "editor@example.org", "email_verified": true,
+            "iss": "https://accounts.google.com",
+            "aud": "PAGE_CLIENT_ID",
+            "azp": "PAGE_CLIENT_ID",
+            "hd": "example.org",
+            "email": "editor@example.org",
+            "email_verified": true,
         }),
         refused: vec![(json!({ "hd": null }), r#"/hd has nothing, and "example.org" is expected"#)],
     };
     let cognito = Provider {
         heading: "Cognito",
         editor: json!({
-            "iss": "https://cognito-idp.eu-west-1.amazonaws.com/POOL_ID", "client_id": "PAGE_CLIENT_ID", "token_use": "access",
-            "cognito:groups": ["editors"], "username": "editor", "scope": "openid",
+            "iss": "https://cognito-idp.eu-west-1.amazonaws.com/POOL_ID",
+            "client_id": "PAGE_CLIENT_ID",
+            "token_use": "access",
+            "cognito:groups": ["editors"],
+            "username": "editor",
+            "scope": "openid",
         }),
         refused: vec![
             (
@@ -97,7 +119,11 @@ fn key() -> Ed25519KeyPair {
 
 fn home_with_keys() -> Home {
     let home = Home::small();
-    let public = json!({ "kty": "OKP", "crv": "Ed25519", "x": BASE64_URL_SAFE_NO_PAD.encode(key().public_key()) });
+    let public = json!({
+        "kty": "OKP",
+        "crv": "Ed25519",
+        "x": BASE64_URL_SAFE_NO_PAD.encode(key().public_key()),
+    });
     std::fs::write(home.path("keys.json"), json!({ "keys": [public] }).to_string()).unwrap();
     home
 }
@@ -203,7 +229,11 @@ fn a_claim_that_is_unverified_or_left_out_gives_no_rights_in_silence() {
     let overage = json!({ "groups": "src1" });
     let table = [
         (
-            json!({ "email": "owner@example.org", "email_verified": true, "_claim_names": overage }),
+            json!({
+                "email": "owner@example.org",
+                "email_verified": true,
+                "_claim_names": overage,
+            }),
             "",
         ),
         (json!({ "email": "owner@example.org", "email_verified": false }), "until it is verified"),

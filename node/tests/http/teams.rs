@@ -3,8 +3,9 @@
 use crate::cluster::{Expect, Home, Server};
 
 const ORDERS: &str = "SELECT ?s { GRAPH <urn:a> { ?s a <urn:Order> } }";
-const SHAPE: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
-                     [] sh:targetSubjectsOf <urn:owner> ; sh:property [ sh:path <urn:owner> ; sh:maxCount 1 ] } }";
+const SHAPE: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { \
+    GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
+    [] sh:targetSubjectsOf <urn:owner> ; sh:property [ sh:path <urn:owner> ; sh:maxCount 1 ] } }";
 
 fn add_order(graph: &str, name: &str) -> String {
     format!("INSERT DATA {{ GRAPH <urn:{graph}> {{ <urn:{name}> a <urn:Order> }} }}")

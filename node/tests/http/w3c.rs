@@ -131,9 +131,11 @@ impl Manifest {
         match self.text(expected, "expectedFormat") {
             "RDF" => drop(graph(&reply.body)),
             "tabular" => assert!(matches!(results(), Results::Solutions(_))),
-            "boolean" => assert!(
-                matches!(results(), Results::Boolean(value) if self.text(expected, "expectedBoolean") != (!value).to_string())
-            ),
+            "boolean" => assert!(matches!(
+                results(),
+                Results::Boolean(value)
+                    if self.text(expected, "expectedBoolean") != (!value).to_string()
+            )),
             other => assert_eq!(other, ""),
         }
     }

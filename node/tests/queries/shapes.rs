@@ -116,7 +116,11 @@ fn iri(text: &str) -> Term {
 #[track_caller]
 fn violates<T: std::fmt::Debug>(outcome: Result<T, ClientError>) {
     assert!(
-        matches!(&outcome, Err(ClientError::Violation(own)) if own.report.results()[0].focus == iri("x:car")),
+        matches!(
+            &outcome,
+            Err(ClientError::Violation(own))
+                if own.report.results()[0].focus == iri("x:car")
+        ),
         "{outcome:?}"
     );
 }

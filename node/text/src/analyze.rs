@@ -164,14 +164,33 @@ fn is_in_word(c: char) -> bool {
 
 /// Thai and Lao, Burmese, Khmer, kana and Han.
 pub fn is_unspaced(c: char) -> bool {
-    matches!(u32::from(c), 0xE00..=0xEFF | 0x1000..=0x109F | 0x1780..=0x17FF | 0x3005..=0x30FF | 0x31F0..=0x31FF
-        | 0x3400..=0x9FFF | 0xF900..=0xFAFF | 0x20000..=0x3FFFF)
+    matches!(
+        u32::from(c),
+        0xE00..=0xEFF
+            | 0x1000..=0x109F
+            | 0x1780..=0x17FF
+            | 0x3005..=0x30FF
+            | 0x31F0..=0x31FF
+            | 0x3400..=0x9FFF
+            | 0xF900..=0xFAFF
+            | 0x20000..=0x3FFFF
+    )
 }
 
 /// The soft hyphen, the accents of Latin, Greek and Cyrillic, the points of Hebrew and Arabic, and
 /// variation selectors.
 fn is_accent(c: char) -> bool {
-    matches!(u32::from(c), 0xAD | 0x300..=0x36F | 0x591..=0x5BD | 0x5C1 | 0x5C2 | 0x640 | 0x64B..=0x65F | 0xFE00..=0xFE0F)
+    matches!(
+        u32::from(c),
+        0xAD
+            | 0x300..=0x36F
+            | 0x591..=0x5BD
+            | 0x5C1
+            | 0x5C2
+            | 0x640
+            | 0x64B..=0x65F
+            | 0xFE00..=0xFE0F
+    )
 }
 
 /// Appends a word without its accents.

@@ -95,7 +95,10 @@ pub enum Refusal {
     )]
     SeveralDatabases,
     /// The view does not hold all of the range.
-    #[error("this view does not hold all of {range} of the {space} space: it holds {}", listed(.held))]
+    #[error(
+        "this view does not hold all of {range} of the {space} space: it holds {}",
+        listed(.held)
+    )]
     RangeNotHeld {
         /// The space.
         space: Space,

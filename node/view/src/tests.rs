@@ -356,14 +356,23 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     #[test]
-    fn look_ups_agree_with_the_model(seed: u64, length in 1usize..120, partition in 0u32..3, every in 1u64..40) {
+    fn look_ups_agree_with_the_model(
+        seed: u64,
+        length in 1usize..120,
+        partition in 0u32..3,
+        every in 1u64..40,
+    ) {
         agrees_with(&Model::random_with_bulks(seed, length), seed, partition, every);
     }
 
     /// Verdicts depend on the log alone: views with different ranges, restarts and runs agree with
     /// each other and with the model.
     #[test]
-    fn views_with_different_ranges_reach_the_same_verdicts(seed: u64, length in 1usize..150, every in 1u64..60) {
+    fn views_with_different_ranges_reach_the_same_verdicts(
+        seed: u64,
+        length in 1usize..150,
+        every in 1u64..60,
+    ) {
         let model = Model::random_with_epochs(seed, length);
         let mut chance = StdRng::seed_from_u64(seed ^ 2);
         let mut states = Vec::new();
@@ -376,8 +385,14 @@ proptest! {
                 let first = applier.next().0;
                 applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
                 for index in (first..=until).rev().take(2) {
-                    let outcome = model.outcomes[index as usize - 1].map_or(Outcome::Skip, Outcome::Judged);
-                    prop_assert_eq!(applier.shared().outcomes().get(LogIndex(index)), Some(outcome), "index {}", index);
+                    let outcome =
+                        model.outcomes[index as usize - 1].map_or(Outcome::Skip, Outcome::Judged);
+                    prop_assert_eq!(
+                        applier.shared().outcomes().get(LogIndex(index)),
+                        Some(outcome),
+                        "index {}",
+                        index
+                    );
                 }
                 if chance.random_bool(0.1) {
                     drop((store, applier));
@@ -388,7 +403,13 @@ proptest! {
             let chunks: Vec<_> = (0..history.chunks()).map(|i| history.chunk(i)).collect();
             let ids: Vec<_> = applier.verdicts().committed_after(LogIndex(0)).copied().collect();
             let hash = applier.verdicts().hash();
-            states.push((applier.verdicts().rules().cloned(), history.cleared(), chunks, ids, hash));
+            states.push((
+                applier.verdicts().rules().cloned(),
+                history.cleared(),
+                chunks,
+                ids,
+                hash,
+            ));
             drop((store, applier));
             // A view that was restarted from a checkpoint has the same state.
             let (_store, mut applier) = open(directory.path(), &serves, every);

@@ -67,7 +67,11 @@ fn check(format: Option<PeerFormat>, body: Vec<u8>) {
 
 /// The reifier of an RDF-star triple brings the link to its triple along.
 fn is_link(quad: &Quad) -> bool {
-    matches!(&quad.fact, [_, Term::Iri(predicate), Term::Triple(_)] if predicate.ends_with("#reifies"))
+    matches!(
+        &quad.fact,
+        [_, Term::Iri(predicate), Term::Triple(_)]
+            if predicate.ends_with("#reifies")
+    )
 }
 
 fn write(format: Option<PeerFormat>, Quad { fact, graph }: &Quad) -> Result<Vec<u8>, WriteError> {

@@ -36,7 +36,8 @@ const TIMES: [usize; 8] = [1, 2, 3, 9, 70, 290, 590, 5000];
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
 const PREFIXES: &str = "PREFIX : <urn:x:> PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> \
-    PREFIX fn: <http://www.w3.org/2005/xpath-functions#> PREFIX math: <http://www.w3.org/2005/xpath-functions/math#> ";
+    PREFIX fn: <http://www.w3.org/2005/xpath-functions#> \
+    PREFIX math: <http://www.w3.org/2005/xpath-functions/math#> ";
 
 const DATA: &str = "INSERT DATA {
     :a :p :b , :c , 1 , 01 , -2.5 , 1e300 , true ; :q 'a text that is too long for an id' , 'crème'@fr , 'نص'@ar--rtl , '' .

@@ -49,7 +49,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[command(name = "beam-sim")]
 struct Args {
     /// The seeds, separated by commas: each a number, or FROM..TO without TO
-    #[arg(long, required = true, value_delimiter = ',', value_parser = parse_seeds, value_name = "SEEDS")]
+    #[arg(
+        long,
+        required = true,
+        value_delimiter = ',',
+        value_parser = parse_seeds,
+        value_name = "SEEDS"
+    )]
     seeds: Vec<Range<u64>>,
     /// Take the events and the work from this file, such as tests/sim/stories/disks.toml
     #[arg(long, value_parser = read_story, value_name = "FILE")]
@@ -61,13 +67,20 @@ struct Args {
     /// of all
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "BUGS")]
     #[arg(value_parser = |text: &str| by_name(text, Bug::ALL))]
-    #[arg(conflicts_with_all = ["until_reached", "only", "plant", "twice", "timeline", "keep_going"])]
+    #[arg(
+        conflicts_with_all = ["until_reached", "only", "plant", "twice", "timeline", "keep_going"]
+    )]
     find: Option<Vec<Bug>>,
     /// How many seeds run at once; by default one for each core
     #[arg(long, value_name = "N")]
     jobs: Option<NonZero<usize>>,
     /// Run only the seeds whose scenario has all of these kinds of events, such as LostMajority
-    #[arg(long, value_delimiter = ',', value_parser = |text: &str| by_name(text, Kind::ALL), value_name = "KINDS")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_parser = |text: &str| by_name(text, Kind::ALL),
+        value_name = "KINDS"
+    )]
     with: Vec<Kind>,
     /// Run only the seeds in which several clusters share the bucket of a backup
     #[arg(long, conflicts_with = "story")]
@@ -76,7 +89,12 @@ struct Args {
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "NUMBERS")]
     only: Option<Vec<usize>>,
     /// Plant these bugs in the code, such as AckBeforeQuorum
-    #[arg(long, value_delimiter = ',', value_parser = |text: &str| by_name(text, Bug::ALL), value_name = "BUGS")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_parser = |text: &str| by_name(text, Bug::ALL),
+        value_name = "BUGS"
+    )]
     plant: Vec<Bug>,
     /// Run each seed in two processes, and fail if they differ in any packet
     #[arg(long)]

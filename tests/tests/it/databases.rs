@@ -27,7 +27,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const MEMORY_MIB: u32 = 2;
 
 const PREFIXES: &str = "PREFIX : <urn:> PREFIX sh: <http://www.w3.org/ns/shacl#> \
-    PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX text: <http://jena.apache.org/text#>";
+    PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> \
+    PREFIX text: <http://jena.apache.org/text#>";
 const SHAPES: &str = "INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { :Ages \
                       sh:targetSubjectsOf :age ; sh:property [ sh:path :age ; sh:maxInclusive 150 \
                       ] } }";

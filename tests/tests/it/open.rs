@@ -306,8 +306,10 @@ async fn failed_steps(client: &Client) -> Result<()> {
     transaction.commit().await?;
     ensure!(holds(client, "<urn:c> <urn:is> ?n").await?);
 
-    let shapes = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
-                  <urn:Ages> sh:targetSubjectsOf <urn:age> ; sh:property [ sh:path <urn:age> ; sh:maxInclusive 150 ] } }";
+    let shapes = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { \
+        GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
+        <urn:Ages> sh:targetSubjectsOf <urn:age> ; sh:property [ sh:path <urn:age> ; \
+        sh:maxInclusive 150 ] } }";
     client.update(shapes).await?;
     let transaction = ann.begin().await?;
     transaction.update("INSERT DATA { <urn:old> <urn:age> 200 }").await?;

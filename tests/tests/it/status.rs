@@ -101,7 +101,13 @@ fn a_dead_view_is_reported_at_once() {
             let view = Name::new("view-or-1a")?;
             cluster.kill_node(&view, Loss::Nothing).await;
             let found = findings(&cluster, client).await?;
-            let is_it = |finding: &Finding| matches!(&finding.cause, Cause::ViewUnreachable { node, .. } if *node == view);
+            let is_it = |finding: &Finding| {
+                matches!(
+                    &finding.cause,
+                    Cause::ViewUnreachable { node, .. }
+                        if *node == view
+                )
+            };
             ensure!(found.iter().any(is_it), "{found:?}");
             Ok(())
         })

@@ -157,7 +157,11 @@ async fn story(world: SimWorld) -> Result<()> {
     );
     let (decision, sentence) = retention(here, &topology).await?;
     ensure!(
-        matches!(&decision.retained_for, Retention::MissingReplica { datacenter, .. } if datacenter == ie),
+        matches!(
+            &decision.retained_for,
+            Retention::MissingReplica { datacenter, .. }
+                if datacenter == ie
+        ),
         "{sentence}"
     );
     ensure!(sentence.contains("log truncation blocked: ie has 0 of 2 replicas"), "{sentence}");

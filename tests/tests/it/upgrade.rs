@@ -64,7 +64,11 @@ fn story() -> Result<()> {
         let found = survey(&env, &peers, &directory, &log).await;
         let unreachable = decide(&found, NEXT).unwrap_err();
         ensure!(
-            matches!(&unreachable, UpgradeRefused::Unreachable { nodes } if nodes.iter().any(|(node, _)| *node == outdated)),
+            matches!(
+                &unreachable,
+                UpgradeRefused::Unreachable { nodes }
+                    if nodes.iter().any(|(node, _)| *node == outdated)
+            ),
             "{unreachable}"
         );
         cluster.start_node(&outdated).await?;

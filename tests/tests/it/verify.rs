@@ -313,7 +313,11 @@ fn a_divergent_view_is_identified_by_its_replicas() {
             let repairs = story.home().repairs().await?.records;
             let repairs = Vec::from_iter(repairs.iter().map(beam_control::repairs::sentence));
             ensure!(
-                matches!(&repairs[..], [only] if only.starts_with("rebuild the view of view-or-2b")),
+                matches!(
+                    &repairs[..],
+                    [only]
+                        if only.starts_with("rebuild the view of view-or-2b")
+                ),
                 "{repairs:?}"
             );
             ensure!(

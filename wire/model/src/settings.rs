@@ -521,7 +521,17 @@ pub enum PrefixError {
 pub fn check_prefix_name(name: &str) -> Result<(), PrefixError> {
     let is_inner = |c| {
         is_letter(c)
-            || matches!(c, '-' | '_' | '.' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}' | '\u{2040}')
+            || matches!(
+                c,
+                '-'
+                    | '_'
+                    | '.'
+                    | '0'..='9'
+                    | '\u{B7}'
+                    | '\u{300}'..='\u{36F}'
+                    | '\u{203F}'
+                    | '\u{2040}'
+            )
     };
     let has_form = name.chars().next().is_none_or(is_letter)
         && name.chars().all(is_inner)
@@ -547,11 +557,23 @@ pub fn check_prefix(name: &str, namespace: &str) -> Result<(), PrefixError> {
 /// `PN_CHARS_BASE` of SPARQL, without the characters that no IRI may have, and without full-width
 /// punctuation.
 fn is_letter(c: char) -> bool {
-    matches!(c,
-        'A'..='Z' | 'a'..='z' | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}'
-        | '\u{370}'..='\u{37D}' | '\u{37F}'..='\u{1FFF}' | '\u{2070}'..='\u{218F}' | '\u{2C00}'..='\u{2FEF}'
-        | '\u{3001}'..='\u{D7FF}' | '\u{F900}'..='\u{FDCF}' | '\u{FF21}'..='\u{FF3A}' | '\u{FF41}'..='\u{FF5A}'
-        | '\u{FF66}'..='\u{FFDC}')
+    matches!(
+        c,
+        'A'..='Z'
+            | 'a'..='z'
+            | '\u{C0}'..='\u{D6}'
+            | '\u{D8}'..='\u{F6}'
+            | '\u{F8}'..='\u{2FF}'
+            | '\u{370}'..='\u{37D}'
+            | '\u{37F}'..='\u{1FFF}'
+            | '\u{2070}'..='\u{218F}'
+            | '\u{2C00}'..='\u{2FEF}'
+            | '\u{3001}'..='\u{D7FF}'
+            | '\u{F900}'..='\u{FDCF}'
+            | '\u{FF21}'..='\u{FF3A}'
+            | '\u{FF41}'..='\u{FF5A}'
+            | '\u{FF66}'..='\u{FFDC}'
+    )
 }
 
 #[cfg(test)]

@@ -54,7 +54,10 @@ pub enum Admission {
 }
 
 macro_rules! kinds {
-    ($($name:ident = $number:literal, $since:literal, $server:expr, [$($role:ident),*], $clients:expr;)+) => {
+    ($(
+        $name:ident = $number:literal, $since:literal, $server:expr, [$($role:ident),*],
+        $clients:expr;
+    )+) => {
         /// The number of a call on the wire. Numbers are stable: new ones are added, and none
         /// changes its meaning.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -82,7 +85,12 @@ macro_rules! kinds {
             use Server::*;
             match kind {
                 $(Kind::$name => {
-                    About { since_format: $since, server: $server, nodes: &[$(Role::$role),*], clients: $clients }
+                    About {
+                        since_format: $since,
+                        server: $server,
+                        nodes: &[$(Role::$role),*],
+                        clients: $clients,
+                    }
                 })+
             }
         }

@@ -77,7 +77,11 @@ pub async fn streams<'a, N, C: Call>(
 /// ```
 #[macro_export]
 macro_rules! dispatch {
-    ($node:expr, $call:ident, { $($request:ident => $stage:ident($handler:expr),)+ _ => $otherwise:expr $(,)? }) => {
+    (
+        $node:expr,
+        $call:ident,
+        { $($request:ident => $stage:ident($handler:expr),)+ _ => $otherwise:expr $(,)? }
+    ) => {
         match $call.kind {
             $(<$request as $crate::message::Call>::KIND => {
                 let call = $crate::quic::dispatch::Unopened::<$request>::new($call);

@@ -102,7 +102,10 @@ pub(super) enum FrameError {
     TooLarge { bytes: usize, max: usize },
     #[error("the requests that this peer has begun to send exceed {REQUESTS_BYTES_MAX} bytes")]
     TooMany,
-    #[error("the long texts that this peer has in flight exceed {} MiB", LONG_REQUESTS_BYTES_MAX >> 20)]
+    #[error(
+        "the long texts that this peer has in flight exceed {} MiB",
+        LONG_REQUESTS_BYTES_MAX >> 20
+    )]
     TooManyLong,
     #[error("unknown frame tag {0}")]
     UnknownTag(u8),

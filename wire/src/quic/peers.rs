@@ -440,7 +440,9 @@ impl Peers {
                 biased;
                 () = peers.serve(&served) => {}
                 () = peers.inner.endpoint.watch_losses(served.connection()) => {}
-                (code, why) = peers.invalid(&served, our_end) => served.connection().close(code, why.as_bytes()),
+                (code, why) = peers.invalid(&served, our_end) => {
+                    served.connection().close(code, why.as_bytes())
+                }
             }
             peers.inner.state().remove(id);
         };

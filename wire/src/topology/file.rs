@@ -67,11 +67,18 @@ impl TopologyFile {
         // `beam` prints the events of this target whatever the log level.
         match &changes[..] {
             [] if is_requested && need_restart.is_empty() => {
-                tracing::info!(target: "beam::process", "{name} is reloaded: no node or datacenter has changed");
+                tracing::info!(
+                    target: "beam::process",
+                    "{name} is reloaded: no node or datacenter has changed"
+                );
             }
             [] => {}
             _ => {
-                tracing::info!(target: "beam::process", "{name} is reloaded: {}", changes.join("; "))
+                tracing::info!(
+                    target: "beam::process",
+                    "{name} is reloaded: {}",
+                    changes.join("; ")
+                )
             }
         }
         if !need_restart.is_empty() {

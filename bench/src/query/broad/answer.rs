@@ -142,7 +142,11 @@ mod tests {
     use serde_json::json;
 
     fn agree(datatype: &str, own: &[&str], other: &[&str]) -> bool {
-        let row = |value| json!({ "x": { "type": "literal", "value": value, "datatype": format!("{XSD}{datatype}") } });
+        let row = |value| {
+            json!({
+                "x": { "type": "literal", "value": value, "datatype": format!("{XSD}{datatype}") },
+            })
+        };
         let [own, other] = [own, other].map(|values| {
             let document =
                 json!({ "results": { "bindings": Vec::from_iter(values.iter().map(row)) } });

@@ -49,7 +49,12 @@ pub struct Args {
     #[arg(long, value_name = "MILLIONS", value_delimiter = ',', default_values_t = [2.0, 20.0])]
     facts: Vec<f64>,
     /// The numbers of partitions to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1, 2],
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     partitions: Vec<u32>,
     /// The seed of the facts and the constants. The default comes from the clock
     #[arg(long)]
@@ -58,7 +63,12 @@ pub struct Args {
     #[arg(long, default_value_t = 9, value_parser = clap::value_parser!(u16).range(1..))]
     turns: u16,
     /// The time limit of each request
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = 60,
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     timeout: u32,
     /// Run only the templates whose GROUP-NAME contains this text
     #[arg(long, value_name = "SUBSTRING")]

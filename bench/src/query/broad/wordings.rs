@@ -22,7 +22,12 @@ pub struct Args {
     #[arg(long, value_name = "MILLIONS", value_delimiter = ',', default_values_t = [1.0, 10.0])]
     facts: Vec<f64>,
     /// The numbers of partitions to measure
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_values_t = [1, 2],
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     partitions: Vec<u32>,
     /// The seed of the facts and the constants. The default comes from the clock
     #[arg(long)]

@@ -52,7 +52,9 @@ impl Versions {
                     tracing::debug!("the log has not said where it ends: {error}");
                 },
                 () = self.ends_are_wanted.notified() => {}
-                () = self.env.sleep_until(last_asked + pause.unwrap_or_default()), if pause.is_some() => {
+                () = self.env.sleep_until(last_asked + pause.unwrap_or_default()),
+                    if pause.is_some() =>
+                {
                     last_asked = self.env.now();
                     questions.push(self.latest(last_asked + TAIL_TIMEOUT));
                 }

@@ -62,7 +62,13 @@ impl Growth {
         const SETTINGS_BYTES_MAX: usize = 8 << 10;
 
         let term = |position: u32| terms.get(position as usize);
-        let is_setting = |fact: &FactRef| matches!(fact.graph.and_then(term), Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
+        let is_setting = |fact: &FactRef| {
+            matches!(
+                fact.graph.and_then(term),
+                Some(Term::Iri(iri))
+                    if iri == SETTINGS_GRAPH
+            )
+        };
         let bytes_of = |fact: &FactRef| {
             let positions = [fact.subject, fact.predicate, fact.object].into_iter();
             positions

@@ -304,7 +304,13 @@ impl Writes {
         parts.retain(|entries| seen_parts.insert(entries.clone()));
 
         for index in parts.iter_mut().flatten().filter(|index| !seen_entries.insert(**index)) {
-            let is_own_piece = |body: &Bytes| matches!(Command::decode(body), Ok(Command::Piece(piece)) if piece.id == id);
+            let is_own_piece = |body: &Bytes| {
+                matches!(
+                    Command::decode(body),
+                    Ok(Command::Piece(piece))
+                        if piece.id == id
+                )
+            };
             let named_twice = || {
                 CallError::never(
                     Code::Invalid,

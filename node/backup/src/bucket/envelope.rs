@@ -34,7 +34,8 @@ const DAMAGED: &str = "is damaged: its checksum is wrong";
 
 thread_local! {
     /// A new one would touch about as much fresh memory as a chunk has.
-    static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(LEVEL).expect("it is a level"));
+    static COMPRESSOR: RefCell<Compressor<'static>> =
+        RefCell::new(Compressor::new(LEVEL).expect("it is a level"));
 }
 
 /// Why an object cannot be opened. Each text is the rest of a sentence that begins with the
@@ -217,9 +218,11 @@ mod tests {
             (Keys::default(), &sealed, "--key"),
             (Keys::of(&[[1; 32]]), &plain, "not encrypted"),
         ] {
-            assert!(
-                matches!(open(&keys, "a", object), Err(OpenError::WrongKey(why)) if why.contains(advice))
-            );
+            assert!(matches!(
+                open(&keys, "a", object),
+                Err(OpenError::WrongKey(why))
+                    if why.contains(advice)
+            ));
         }
     }
 

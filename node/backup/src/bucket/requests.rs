@@ -50,7 +50,9 @@ impl Bucket {
             let sent = Sent::default();
             let outcome = tokio::select! { biased;
                 outcome = self.objects.put(name, bytes.clone(), sent.clone()) => outcome,
-                stall = until_stalled(env, &sent, &mut transfer, attempts.failures + 1) => Err(stall),
+                stall = until_stalled(env, &sent, &mut transfer, attempts.failures + 1) => {
+                    Err(stall)
+                }
             };
             match outcome {
                 Ok(()) => break,

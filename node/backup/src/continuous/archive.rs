@@ -129,12 +129,22 @@ impl Archiver {
             stretch = self.collector.next() => stretch?,
             Err(lost) = self.claim.keep() => return Err(lost),
             Some(()) = OptionFuture::from(patience.map(|patience| env.sleep(patience))) => {
-                return Err(CallError::never(Code::Deadline, "no log node sends its entries: see `beam status`").into());
+                return Err(CallError::never(
+                    Code::Deadline,
+                    "no log node sends its entries: see `beam status`",
+                )
+                .into());
             }
         };
         let author = self.claim.author();
         let proposed = chunks::last_proposed(stretch.first, &stretch.entries);
-        let is_erasure = |entry: &Entry| matches!(entry, Entry::Data { body, .. } if Erasure::of(body).is_some());
+        let is_erasure = |entry: &Entry| {
+            matches!(
+                entry,
+                Entry::Data { body, .. }
+                    if Erasure::of(body).is_some()
+            )
+        };
         self.erasure = stretch
             .entries
             .iter()

@@ -261,7 +261,9 @@ async fn restore(
     };
     let outcome = tokio::select! { biased;
         checked = checking => checked.map_err(|error| match error.code {
-            Code::Storage => ContinuousError::Differs(format!("the restored view is damaged: {error}")),
+            Code::Storage => {
+                ContinuousError::Differs(format!("the restored view is damaged: {error}"))
+            }
             _ => ContinuousError::Interrupted(format!("the restored view has stopped: {error}")),
         }),
         error = feed.send(at, from, stretches_of(env, bucket, point, from)) => Err(error),

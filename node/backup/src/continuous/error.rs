@@ -55,7 +55,11 @@ pub enum ContinuousError {
         why: String,
     },
     /// The cluster may not extend the backup.
-    #[error("this cluster does not own the backup in {url}: {}\n{}", refusal.why, refusal_choices(url, refusal.kind))]
+    #[error(
+        "this cluster does not own the backup in {url}: {}\n{}",
+        refusal.why,
+        refusal_choices(url, refusal.kind)
+    )]
     Refused {
         /// The URL of the backup.
         url: String,

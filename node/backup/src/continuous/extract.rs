@@ -213,7 +213,9 @@ async fn advance(
         let feed = Feed::start(env, target).await?;
         let outcome = tokio::select! { biased;
             saved = feed.view.save_checkpoint(at.index) => {
-                saved.map_err(|error| ContinuousError::Interrupted(format!("the restored view has stopped: {error}")))
+                saved.map_err(|error| {
+                    ContinuousError::Interrupted(format!("the restored view has stopped: {error}"))
+                })
             }
             error = feed.send(at, from, entries) => Err(error),
         };

@@ -20,7 +20,10 @@ pub enum FillError {
     #[error(transparent)]
     Backup(#[from] DatabaseError),
     /// A file of the backup is damaged.
-    #[error("{}: {why}. The database can't be restored without this file: use another backup", .file.display())]
+    #[error(
+        "{}: {why}. The database can't be restored without this file: use another backup",
+        .file.display()
+    )]
     Damaged {
         /// The file.
         file: PathBuf,

@@ -27,7 +27,10 @@ pub enum BackupError {
     #[error("can't read the log: {0}")]
     Log(#[from] CallError),
     /// No entry arrived in time.
-    #[error("no log node responds{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
+    #[error(
+        "no log node responds{}",
+        .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default()
+    )]
     Silent {
         /// The last error.
         why: Option<CallError>,

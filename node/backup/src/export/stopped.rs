@@ -32,16 +32,25 @@ const SPACES: [Space; 2] = [Space::Subject, Space::Term];
 #[derive(Debug, thiserror::Error)]
 pub enum StoppedError {
     /// A directory has no view.
-    #[error("{} holds no view: name the data directory of a view node, or the directory `view` in it", .0.display())]
+    #[error(
+        "{} holds no view: name the data directory of a view node, or the directory `view` in it",
+        .0.display()
+    )]
     NoView(PathBuf),
     /// A node has the view open.
-    #[error("the view in {} is running: stop its node first, or export from the cluster without --data", .0.display())]
+    #[error(
+        "the view in {} is running: stop its node first, or export from the cluster without --data",
+        .0.display()
+    )]
     Running(PathBuf),
     /// A view cannot be opened.
     #[error(transparent)]
     Open(OpenError),
     /// The views are not of one cluster.
-    #[error("{} belongs to cluster {found}, and the views before it to cluster {first}", .directory.display())]
+    #[error(
+        "{} belongs to cluster {found}, and the views before it to cluster {first}",
+        .directory.display()
+    )]
     OtherCluster {
         /// The view that differs.
         directory: PathBuf,

@@ -51,7 +51,12 @@ pub struct Connection {
     #[arg(long, env = "BEAM_DATACENTER", value_name = "NAME")]
     pub datacenter: Option<Name>,
     /// Time limit of the command, such as 90s or 2m
-    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = crate::options::duration::seconds)]
+    #[arg(
+        long,
+        default_value = "30s",
+        value_name = "DURATION",
+        value_parser = crate::options::duration::seconds
+    )]
     pub timeout: f64,
 }
 

@@ -53,7 +53,12 @@ pub struct Args {
     #[arg(long)]
     take_over: bool,
     /// The time between two uploads of new entries; a longer one costs fewer requests
-    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = write::parse_upload_every)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        default_value = "1s",
+        value_parser = write::parse_upload_every
+    )]
     upload_every: Duration,
     /// Upload the data of the newest base again at this age, so that a lock of the bucket always
     /// covers it
@@ -245,8 +250,12 @@ async fn drill(
         |(serves, took)| json!({ "partition": describe(serves), "seconds": took.as_secs_f64() }),
     );
     report.document(json!({
-        "url": bucket.url(), "at": drilled.version.to_string(), "base": drilled.base.to_string(), "facts": drilled.facts,
-        "partitions": Vec::from_iter(partitions), "restore_seconds": drilled.slowest().as_secs_f64(),
+        "url": bucket.url(),
+        "at": drilled.version.to_string(),
+        "base": drilled.base.to_string(),
+        "facts": drilled.facts,
+        "partitions": Vec::from_iter(partitions),
+        "restore_seconds": drilled.slowest().as_secs_f64(),
     }));
     Ok(())
 }
@@ -274,7 +283,11 @@ async fn prune(
     inspect::print_periods(&pruned.restorable, report);
     inspect::print_forks(&pruned.forks, report);
     report.document(json!({
-        "url": bucket.url(), "applied": !is_plan, "bases": pruned.bases, "objects": pruned.objects, "bytes": pruned.bytes,
+        "url": bucket.url(),
+        "applied": !is_plan,
+        "bases": pruned.bases,
+        "objects": pruned.objects,
+        "bytes": pruned.bytes,
         "restorable": inspect::periods_document(&pruned.restorable),
         "forks": Vec::from_iter(pruned.forks.iter().map(ToString::to_string)),
     }));

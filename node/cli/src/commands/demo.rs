@@ -63,20 +63,28 @@ pub fn run(args: Args) -> Result<()> {
                     false => Box::pin(disasters::run(options, home.path())).await?,
                 };
                 print_disasters(&report, &args)?;
-                return Ok((report.disasters.iter().map(|disaster| disaster.facts_lost).sum(), cluster));
+                return Ok((
+                    report.disasters.iter().map(|disaster| disaster.facts_lost).sum(),
+                    cluster,
+                ));
             }
             let (report, cluster) = Box::pin(demo::run(options, home.path())).await?;
             print(&report, &args)?;
             anyhow::Ok((report.writes_lost, cluster))
         };
         let (writes_lost, cluster) = tokio::select! { biased;
-            () = signals.next() => return Err(ExitCode::Interrupted.because("the demo was interrupted")),
+            () = signals.next() => {
+                return Err(ExitCode::Interrupted.because("the demo was interrupted"))
+            }
             ended = tour => ended?,
         };
         if args.keep {
-            note("\nThe cluster keeps running. On its web page, you can stop datacenters yourself.");
+            note(
+                "\nThe cluster keeps running. On its web page, you can stop datacenters yourself.",
+            );
             suggest_commands(&demo::topology_file(home.path()), &cluster.certs());
-            serve(cluster, &args.gateway, signals, "Ctrl-C stops it, and deletes the data.").await?;
+            serve(cluster, &args.gateway, signals, "Ctrl-C stops it, and deletes the data.")
+                .await?;
         } else {
             cluster.stop().await;
         }

@@ -19,7 +19,9 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(clap::Args)]
-#[command(mut_arg("database", |option| option.help("Erase only in this database, and in dropped ones of its name, instead of in all")))]
+#[command(mut_arg("database", |option| {
+    option.help("Erase only in this database, and in dropped ones of its name, instead of in all")
+}))]
 pub struct Args {
     #[command(flatten)]
     connection: Connection,
@@ -79,7 +81,12 @@ pub fn run(args: Args) -> Result<()> {
         Output::Json => {
             let oldest = oldest.to_string();
             let document = json!({
-                "version": 1, "oldest": oldest, "log_begins": log_begins.0, "views": views, "logs": logs, "remains": remains,
+                "version": 1,
+                "oldest": oldest,
+                "log_begins": log_begins.0,
+                "views": views,
+                "logs": logs,
+                "remains": remains,
                 "database": database,
             });
             println!("{document:#}");

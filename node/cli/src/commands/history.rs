@@ -23,10 +23,19 @@ use std::io::{BufWriter, Write};
                         duration before now (-10m), or latest.")]
 pub struct Args {
     /// Show the changes of one transaction or load, or of all from FIRST to LAST
-    #[arg(value_name = "VERSION | LOAD | FIRST..LAST", conflicts_with_all = ["diff", "since", "until", "limit", "page", "each"])]
+    #[arg(
+        value_name = "VERSION | LOAD | FIRST..LAST",
+        conflicts_with_all = ["diff", "since", "until", "limit", "page", "each"]
+    )]
     transactions: Option<Transactions>,
     /// Show the difference of two versions
-    #[arg(long, num_args = 2, value_names = ["WHEN", "WHEN"], allow_hyphen_values = true, action = clap::ArgAction::Set)]
+    #[arg(
+        long,
+        num_args = 2,
+        value_names = ["WHEN", "WHEN"],
+        allow_hyphen_values = true,
+        action = clap::ArgAction::Set
+    )]
     #[arg(conflicts_with_all = ["since", "until", "limit", "page", "each"])]
     diff: Vec<When>,
     /// List the transactions after this version or time
@@ -36,7 +45,13 @@ pub struct Args {
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, default_value = "latest")]
     until: When,
     /// List so many of the newest rows
-    #[arg(long, short = 'n', value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        short = 'n',
+        value_name = "N",
+        default_value_t = 50,
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     limit: u32,
     /// Go on where an earlier list has ended; that list prints the value
     #[arg(long, value_name = "PAGE", conflicts_with = "until")]

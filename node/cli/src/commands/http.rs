@@ -40,7 +40,9 @@ const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(clap::Args)]
 #[command(args_override_self = true)]
-#[command(mut_arg("timeout", |timeout| timeout.help("Time limit of a query or an update, unless its token has one")))]
+#[command(mut_arg("timeout", |timeout| {
+    timeout.help("Time limit of a query or an update, unless its token has one")
+}))]
 pub struct Args {
     #[command(flatten)]
     connection: Connection,
@@ -71,7 +73,13 @@ pub struct GatewayArgs {
     public: bool,
     /// Allow plain HTTP on any address, and believe X-Forwarded-For and X-Forwarded-Proto. COUNT
     /// proxies in a row; by default 1
-    #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "1"
+    )]
     behind_proxy: Option<NonZero<u8>>,
     /// Let the web page sign in at the first issuer of the tokens, as this client
     #[arg(long, value_name = "ID")]

@@ -177,7 +177,10 @@ async fn add(
                 }
             }
             target.report.document(json!({
-                "added": predicates, "kind": target.kind.name(), "analyzer": analyzer.map(Analyzer::name), "percent": percent,
+                "added": predicates,
+                "kind": target.kind.name(),
+                "analyzer": analyzer.map(Analyzer::name),
+                "percent": percent,
                 "unusable": unusable,
             }));
             return Ok(());
@@ -234,7 +237,12 @@ async fn list(client: &Client, output: Output) -> Result<()> {
             &HumanBytes(*bytes).to_string(),
         ]);
         documents.push(json!({
-            "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes, "unusable": unusable,
+            "kind": kind,
+            "predicate": predicate,
+            "analyzer": analyzer,
+            "percent": percent,
+            "bytes": bytes,
+            "unusable": unusable,
         }));
         warnings.extend(unusable.map(|objects| (predicate, objects)));
     }

@@ -26,7 +26,9 @@ use std::path::PathBuf;
 pub const PATIENCE_SECONDS: &str = "300";
 
 #[derive(clap::Args)]
-#[command(mut_arg("timeout", |timeout| timeout.default_value(PATIENCE_SECONDS).help("How long to wait while the cluster can't commit")))]
+#[command(mut_arg("timeout", |timeout| {
+    timeout.default_value(PATIENCE_SECONDS).help("How long to wait while the cluster can't commit")
+}))]
 pub struct Args {
     /// RDF files, directories of them, or URLs: .nt .nq .ttl .n3 .trig .rdf .jsonld, also .zip .gz
     /// .zst .bz2 .xz; - reads stdin

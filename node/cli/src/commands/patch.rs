@@ -29,7 +29,9 @@ use std::time::Duration;
 pub const TIMEOUT_SECONDS: &str = "300";
 
 #[derive(clap::Args)]
-#[command(mut_arg("timeout", |timeout| timeout.default_value(TIMEOUT_SECONDS).help("How long to wait for a commit")))]
+#[command(mut_arg("timeout", |timeout| {
+    timeout.default_value(TIMEOUT_SECONDS).help("How long to wait for a commit")
+}))]
 pub struct Args {
     /// A file of RDF Patch, plain or compressed; a directory of them; the URL of a patch log, of
     /// the /changes of a Beam, or of a .rdfp file; - reads stdin

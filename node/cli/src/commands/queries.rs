@@ -51,8 +51,12 @@ pub fn cancel(args: CancelArgs) -> Result<()> {
         }
     };
     args.report.line(format_args!("cancelled the {what} of {client} on {node} after {time:.1?}"));
-    args.report
-        .document(json!({ "cancelled": id, "node": node, "client": client, "time_ms": time.as_secs_f64() * 1e3 }));
+    args.report.document(json!({
+        "cancelled": id,
+        "node": node,
+        "client": client,
+        "time_ms": time.as_secs_f64() * 1e3,
+    }));
     Ok(())
 }
 
@@ -70,9 +74,14 @@ pub fn list(connection: &Connection, output: Output) -> Result<()> {
             outcome.unwrap_or_else(|| "running".into()),
             time.as_secs_f64() * 1e3,
         );
-        documents.push(
-            json!({ "id": id, "state": state, "time_ms": time_ms, "node": node, "client": client, "query": sparql }),
-        );
+        documents.push(json!({
+            "id": id,
+            "state": state,
+            "time_ms": time_ms,
+            "node": node,
+            "client": client,
+            "query": sparql,
+        }));
         table.add_row([
             id,
             state,
@@ -96,8 +105,13 @@ pub fn list(connection: &Connection, output: Output) -> Result<()> {
 fn describe((node, transaction): &(Name, OpenRecord)) -> Value {
     let OpenRecord { id, client, user, database, time, memory_bytes } = transaction;
     json!({
-        "id": format!("{id:016x}"), "time_ms": time.as_secs_f64() * 1e3, "node": node, "client": client, "user": user,
-        "database": database, "memory_bytes": memory_bytes,
+        "id": format!("{id:016x}"),
+        "time_ms": time.as_secs_f64() * 1e3,
+        "node": node,
+        "client": client,
+        "user": user,
+        "database": database,
+        "memory_bytes": memory_bytes,
     })
 }
 

@@ -75,7 +75,12 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     datacenter: Option<Name>,
     /// Time limit of a query or an update, unless its token has one
-    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = crate::options::duration::seconds)]
+    #[arg(
+        long,
+        default_value = "30s",
+        value_name = "DURATION",
+        value_parser = crate::options::duration::seconds
+    )]
     timeout: f64,
     #[command(flatten)]
     gateway: GatewayArgs,

@@ -65,21 +65,24 @@ pub fn run(args: Args) -> Result<()> {
     let (status, load, checks, quarantined, past, backups, topology, of_nodes, counts) =
         runtime()?.block_on(async {
             let (client, topology) = args.connection.open().await?;
-            let (status, load, checks, quarantined, past, backups, configs, vitals, repairs) = tokio::join!(
-                client.status(),
-                load(&client),
-                checks(&client),
-                quarantined(&client),
-                client.past(),
-                client.backup_details(),
-                client.config_reports(),
-                client.vitals(),
-                client.repairs()
-            );
+            let (status, load, checks, quarantined, past, backups, configs, vitals, repairs) =
+                tokio::join!(
+                    client.status(),
+                    load(&client),
+                    checks(&client),
+                    quarantined(&client),
+                    client.past(),
+                    client.backup_details(),
+                    client.config_reports(),
+                    client.vitals(),
+                    client.repairs()
+                );
             // The findings say why it is unknown.
-            let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
-            let repairs =
-                repairs.inspect_err(|error| tracing::debug!("repairs are unknown: {error}")).unwrap_or_default();
+            let past =
+                past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
+            let repairs = repairs
+                .inspect_err(|error| tracing::debug!("repairs are unknown: {error}"))
+                .unwrap_or_default();
             let (status, checks) = (status?, checks?);
             let direct = node_reports(&args.connection, checks.is_none()).await?;
             let counts = if client.grant().sees_cluster() { Counts::Shown } else { Counts::Hidden };

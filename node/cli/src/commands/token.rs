@@ -21,7 +21,13 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args)]
 pub struct Args {
     /// The file of tokens. Copy it to each gateway after a change
-    #[arg(long, global = true, env = "BEAM_TOKENS", default_value = DEFAULT_TOKENS, value_name = "FILE")]
+    #[arg(
+        long,
+        global = true,
+        env = "BEAM_TOKENS",
+        default_value = DEFAULT_TOKENS,
+        value_name = "FILE"
+    )]
     tokens: PathBuf,
     #[command(subcommand)]
     command: Command,

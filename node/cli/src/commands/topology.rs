@@ -95,7 +95,9 @@ pub fn run(args: Args) -> anyhow::Result<()> {
 fn report_written(report: Report, file: &Path, topology: &Topology) {
     report.line(format_args!("wrote {}: {}", file.display(), summary(topology)));
     report.document(serde_json::json!({
-        "file": file.display().to_string(), "cluster": topology.cluster, "datacenters": topology.datacenters,
+        "file": file.display().to_string(),
+        "cluster": topology.cluster,
+        "datacenters": topology.datacenters,
         "nodes": Vec::from_iter(topology.nodes.iter().map(|node| &node.name)),
     }));
 }

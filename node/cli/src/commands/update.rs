@@ -107,7 +107,12 @@ fn text_of(updated: &Updated) -> String {
 /// As [`text_of`], for programs.
 fn document(updated: &Updated) -> Value {
     let Updated { version, attempts, effect, notice } = updated;
-    let mut document = json!({ "version": 1, "epoch": version.epoch.0, "index": version.index.0, "attempts": attempts });
+    let mut document = json!({
+        "version": 1,
+        "epoch": version.epoch.0,
+        "index": version.index.0,
+        "attempts": attempts,
+    });
     if let Some(Effect { inserted, deleted, exact }) = *effect {
         document["inserted"] = inserted.into();
         document["deleted"] = deleted.into();

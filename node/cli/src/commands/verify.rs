@@ -161,7 +161,12 @@ fn print(report: &Report) {
 }
 
 fn document(report: &Report) -> serde_json::Value {
-    let named = |(node, datacenter): &(Name, Name)| json!({ "node": node.as_str(), "datacenter": datacenter.as_str() });
+    let named = |(node, datacenter): &(Name, Name)| {
+        json!({
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+        })
+    };
     let place = |served: &Option<Served>| {
         served.map(|s| json!({ "space": s.space.as_str(), "range": s.range.to_string() }))
     };

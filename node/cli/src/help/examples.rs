@@ -4,8 +4,10 @@
 const EXAMPLES: &[(&str, &str)] = &[
     (
         "serve",
-        "beam serve\nbeam serve people.ttl data/\nbeam serve --restore-from s3://backups/db --copy\n\
-         beam serve --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key --tokens tokens.json",
+        "beam serve\nbeam serve people.ttl data/\n\
+         beam serve --restore-from s3://backups/db --copy\n\
+         beam serve --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key \
+         --tokens tokens.json",
     ),
     (
         "demo",
@@ -15,17 +17,21 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("node", "beam node --name view-va-1a --data /var/lib/beam --certs certs"),
     (
         "http",
-        "beam http\nbeam http --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key --tokens tokens.json",
+        "beam http\n\
+         beam http --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key \
+         --tokens tokens.json",
     ),
     (
         "token create",
-        "beam token create alice --role writer\nbeam token create shop --read urn:catalog --queries 8 --timeout 5",
+        "beam token create alice --role writer\n\
+         beam token create shop --read urn:catalog --queries 8 --timeout 5",
     ),
     ("token list", "beam token list"),
     ("token revoke", "beam token revoke alice"),
     (
         "load",
-        "beam load facts.nt.zst more.ttl\nzcat facts.nq.gz | beam load --format nq -\nbeam load big.nt --batch 5000 --no-wait\n\
+        "beam load facts.nt.zst more.ttl\nzcat facts.nq.gz | beam load --format nq -\n\
+         beam load big.nt --batch 5000 --no-wait\n\
          beam load --url https://beam.example.org:7443 --token-file app.token people.ttl",
     ),
     (
@@ -58,17 +64,20 @@ const EXAMPLES: &[(&str, &str)] = &[
     ),
     (
         "history",
-        "beam history\nbeam history --since -1h --graph http://example.org/people\nbeam history --subject urn:a --output json\n\
+        "beam history\nbeam history --since -1h --graph http://example.org/people\n\
+         beam history --subject urn:a --output json\n\
          beam history 4711\nbeam history --diff 2026-12-26T14:05Z latest",
     ),
     (
         "changes",
-        "beam changes --after start > all.rdfp\nbeam changes --after -10m --graph http://example.org/people\n\
+        "beam changes --after start > all.rdfp\n\
+         beam changes --after -10m --graph http://example.org/people\n\
          beam changes --follow --url https://beam.example.org",
     ),
     (
         "revert",
-        "beam revert 4711 --plan\nbeam revert 4711..4720 --skip\nbeam revert --to -10m --graph http://example.org/people --yes",
+        "beam revert 4711 --plan\nbeam revert 4711..4720 --skip\n\
+         beam revert --to -10m --graph http://example.org/people --yes",
     ),
     ("shell", "beam shell\nbeam shell < script.rq\necho 'ASK {}' | beam shell --output json"),
     ("database create", "beam database create shop"),
@@ -88,13 +97,15 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("config unset", "beam config unset prefix.ex"),
     (
         "index add",
-        "beam index add text --predicate rdfs:label\nbeam index add text --predicate skos:prefLabel --analyzer keyword",
+        "beam index add text --predicate rdfs:label\n\
+         beam index add text --predicate skos:prefLabel --analyzer keyword",
     ),
     ("index list", "beam index list\nbeam index list --output json"),
     ("index drop", "beam index drop text --predicate rdfs:label"),
     (
         "validate",
-        "beam validate --shapes shapes.ttl\nbeam validate --shapes shapes.ttl --graph urn:people --at -1h --output ttl",
+        "beam validate --shapes shapes.ttl\n\
+         beam validate --shapes shapes.ttl --graph urn:people --at -1h --output ttl",
     ),
     ("inference check", "beam inference check\nbeam inference check --output csv"),
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
@@ -169,9 +180,11 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("topology zone", "beam topology zone > beam.example.zone"),
     (
         "completions",
-        "d=~/.local/share/bash-completion/completions; mkdir -p $d && beam completions bash > $d/beam\n\
+        "d=~/.local/share/bash-completion/completions; mkdir -p $d && \
+         beam completions bash > $d/beam\n\
          mkdir -p ~/.zfunc && beam completions zsh > ~/.zfunc/_beam\n\
-         mkdir -p ~/.config/fish/completions && beam completions fish > ~/.config/fish/completions/beam.fish",
+         mkdir -p ~/.config/fish/completions && \
+         beam completions fish > ~/.config/fish/completions/beam.fish",
     ),
     ("man", "beam man ~/.local/share/man/man1"),
 ];

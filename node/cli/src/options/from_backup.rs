@@ -56,15 +56,34 @@ pub struct FromBackupArgs {
     follow: Option<String>,
     /// The time or version to restore or to follow to, such as 2026-12-26T14:05Z, -10m or 1.4711;
     /// by default the newest
-    #[arg(long, alias = "until", env = "BEAM_RESTORE_TO", value_name = "TIME", requires = "backup", allow_hyphen_values = true,
-          value_parser = |text: &str| text.parse::<When>().map(|when| (text.to_owned(), when)))]
+    #[arg(
+        long,
+        alias = "until",
+        env = "BEAM_RESTORE_TO",
+        value_name = "TIME",
+        requires = "backup",
+        allow_hyphen_values = true,
+        value_parser = |text: &str| text.parse::<When>().map(|when| (text.to_owned(), when))
+    )]
     to: Option<(String, When)>,
     /// Keep a standby this far behind, such as 1h
-    #[arg(long, env = "BEAM_DELAY", value_name = "DURATION", requires = "follow", conflicts_with_all = ["to", "restore_from"],
-          value_parser = parse_duration)]
+    #[arg(
+        long,
+        env = "BEAM_DELAY",
+        value_name = "DURATION",
+        requires = "follow",
+        conflicts_with_all = ["to", "restore_from"],
+        value_parser = parse_duration
+    )]
     delay: Option<Duration>,
     /// How often a standby looks for new writes while the backup changes; by default 500ms
-    #[arg(long, env = "BEAM_POLL_EVERY", value_name = "DURATION", requires = "follow", value_parser = parse_pace)]
+    #[arg(
+        long,
+        env = "BEAM_POLL_EVERY",
+        value_name = "DURATION",
+        requires = "follow",
+        value_parser = parse_pace
+    )]
     poll_every: Option<Duration>,
     #[command(flatten)]
     bucket: BucketArgs,

@@ -14,11 +14,23 @@ use std::path::Path;
 pub struct Visible {
     /// Read all graphs as one default graph; by default the setting of the database decides
     /// (`beam config`)
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
     pub union_default_graph: Option<bool>,
     /// Also read the facts that follow from the ontology; by default the setting of the database
     /// decides
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
     pub infer: Option<bool>,
 }
 

@@ -51,7 +51,10 @@ fn shortened(label: &str, prefixes: &Prefixes) -> String {
 }
 
 pub fn document(plan: &QueryPlan, analyzed: bool) -> Value {
-    json!({ "version": plan.version.to_string(), "plan": trees(&mut &plan.operators[..], 0, analyzed).pop() })
+    json!({
+        "version": plan.version.to_string(),
+        "plan": trees(&mut &plan.operators[..], 0, analyzed).pop(),
+    })
 }
 
 /// Takes the operators of one depth, with their inputs.

@@ -138,7 +138,13 @@ pub async fn print(
 /// Without rows, COUNT, SUM and AVG are 0, GROUP_CONCAT is empty, and the other aggregates are
 /// unbound.
 fn is_aggregate_of_nothing(row: &Row) -> bool {
-    let is_zero = |term: &Term| matches!(term, Term::Literal { lexical, .. } if lexical == "0" || lexical.is_empty());
+    let is_zero = |term: &Term| {
+        matches!(
+            term,
+            Term::Literal { lexical, .. }
+                if lexical == "0" || lexical.is_empty()
+        )
+    };
     row.iter().all(Option::is_none) || row.iter().flatten().any(is_zero)
 }
 

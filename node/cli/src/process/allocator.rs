@@ -32,5 +32,9 @@ pub fn fit_into_limit() {
         Ok(program) => Command::new(program).arg0(name).args(arguments).envs(missing).exec(),
         Err(error) => error,
     };
-    tracing::warn!(%error, "the process may exceed its memory limit: set MIMALLOC_ALLOW_THP=0 and MIMALLOC_PURGE_DELAY=10");
+    tracing::warn!(
+        %error,
+        "the process may exceed its memory limit: set MIMALLOC_ALLOW_THP=0 and \
+         MIMALLOC_PURGE_DELAY=10"
+    );
 }

@@ -70,8 +70,13 @@ pub async fn serve(
                     Ok(())
                 };
                 let runs = runs && outcome.is_ok();
-                note(format_args!("datacenter {datacenter} is {}", if runs { "started" } else { "stopped" }));
-                stopped.send_if_modified(|all| if runs { all.remove(&datacenter) } else { all.insert(datacenter) });
+                note(format_args!(
+                    "datacenter {datacenter} is {}",
+                    if runs { "started" } else { "stopped" }
+                ));
+                stopped.send_if_modified(|all| {
+                    if runs { all.remove(&datacenter) } else { all.insert(datacenter) }
+                });
                 // The page may have been closed.
                 let _ = done.send(outcome.map_err(|error| crate::exit::causes(&error)));
             }

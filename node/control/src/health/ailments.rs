@@ -36,7 +36,13 @@ pub fn kind_of(ailment: &Ailment) -> &'static str {
 /// finding for all nodes that use it.
 pub(super) fn findings(all: &[Vitals], other: &[Finding]) -> Vec<Finding> {
     let is_full = |node: &Name| {
-        other.iter().any(|finding| matches!(&finding.cause, Cause::LogDiskFull { node: full, .. } if full == node))
+        other.iter().any(|finding| {
+            matches!(
+                &finding.cause,
+                Cause::LogDiskFull { node: full, .. }
+                    if full == node
+            )
+        })
     };
     let mut found: Vec<(Vec<Name>, &Name, &Ailment)> = Vec::new();
     for (vitals, ailment) in
@@ -45,7 +51,13 @@ pub(super) fn findings(all: &[Vitals], other: &[Finding]) -> Vec<Finding> {
         if matches!(ailment, Ailment::NearlyFull { role: Role::Log, .. }) && is_full(&vitals.node) {
             continue;
         }
-        let is_same_link = |other: &Ailment| matches!((other, ailment), (Ailment::LossyLink { to, .. }, Ailment::LossyLink { to: same, .. }) if to == same);
+        let is_same_link = |other: &Ailment| {
+            matches!(
+                (other, ailment),
+                (Ailment::LossyLink { to, .. }, Ailment::LossyLink { to: same, .. })
+                    if to == same
+            )
+        };
         match found
             .iter_mut()
             .find(|(_, datacenter, other)| **datacenter == vitals.datacenter && is_same_link(other))

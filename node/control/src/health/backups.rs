@@ -165,7 +165,12 @@ impl BackupFault {
     pub(super) fn document(&self, url: &str) -> Value {
         match self {
             BackupFault::Behind { lag, problem } => {
-                json!({ "kind": "backup_behind", "url": url, "lag_seconds": lag.as_secs(), "error": problem })
+                json!({
+                    "kind": "backup_behind",
+                    "url": url,
+                    "lag_seconds": lag.as_secs(),
+                    "error": problem,
+                })
             }
             BackupFault::NoBase { problem } => {
                 json!({ "kind": "backup_without_base", "url": url, "error": problem })

@@ -187,13 +187,22 @@ impl ConfigFault {
                 json!({ "kind": "topology_deferred", "nodes": names(nodes), "settings": settings })
             }
             Self::Address { node, by, error } => {
-                json!({ "kind": "address_unreachable", "node": node.as_str(), "by": names(by), "error": error })
+                json!({
+                    "kind": "address_unreachable",
+                    "node": node.as_str(),
+                    "by": names(by),
+                    "error": error,
+                })
             }
             Self::AuthorityExpires { nodes, days } => {
                 json!({ "kind": "authority_expires", "nodes": names(nodes), "days": days })
             }
             Self::ClientExpires { client, days } => {
-                json!({ "kind": "client_certificate_expires", "client": client.as_str(), "days": days })
+                json!({
+                    "kind": "client_certificate_expires",
+                    "client": client.as_str(),
+                    "days": days,
+                })
             }
         }
     }

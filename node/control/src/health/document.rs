@@ -26,21 +26,47 @@ pub fn document(
 ) -> serde_json::Value {
     let log = status.log.iter().map(|n| match &n.status {
         Ok(i) => json!({
-            "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "epoch": i.epoch.map(|e| e.0), "term": i.term,
-            "leader": i.leader.as_ref().map(Name::as_str), "first": i.first.0, "last": i.last.map(|x| x.0),
-            "committed": i.committed.map(|x| x.0), "bytes": i.bytes,
+            "node": n.node.as_str(),
+            "datacenter": n.datacenter.as_str(),
+            "epoch": i.epoch.map(|e| e.0),
+            "term": i.term,
+            "leader": i.leader.as_ref().map(Name::as_str),
+            "first": i.first.0,
+            "last": i.last.map(|x| x.0),
+            "committed": i.committed.map(|x| x.0),
+            "bytes": i.bytes,
         }),
-        Err(error) => json!({ "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "error": error }),
+        Err(error) => json!({
+            "node": n.node.as_str(),
+            "datacenter": n.datacenter.as_str(),
+            "error": error,
+        }),
     });
     let views = status.views.iter().map(|n| match &n.status {
         Ok(v) => json!({
-            "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "state": format!("{:?}", v.state).to_lowercase(),
-            "serves": v.serves.iter().map(|s| json!({ "space": s.space.as_str(), "range": s.range.to_string() })).collect::<Vec<_>>(),
-            "oldest": v.oldest.0, "applied": v.applied.0, "durable": v.durable.0, "checkpoint": v.checkpoint.0,
-            "committed": v.committed.0, "behind": health.newest.lag(v), "lag": health.newest.lag(v), "facts": v.facts,
+            "node": n.node.as_str(),
+            "datacenter": n.datacenter.as_str(),
+            "state": format!("{:?}", v.state).to_lowercase(),
+            "serves": v
+                .serves
+                .iter()
+                .map(|s| json!({ "space": s.space.as_str(), "range": s.range.to_string() }))
+                .collect::<Vec<_>>(),
+            "oldest": v.oldest.0,
+            "applied": v.applied.0,
+            "durable": v.durable.0,
+            "checkpoint": v.checkpoint.0,
+            "committed": v.committed.0,
+            "behind": health.newest.lag(v),
+            "lag": health.newest.lag(v),
+            "facts": v.facts,
             "calls": v.calls,
         }),
-        Err(error) => json!({ "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "error": error }),
+        Err(error) => json!({
+            "node": n.node.as_str(),
+            "datacenter": n.datacenter.as_str(),
+            "error": error,
+        }),
     });
     // `weaknesses`, `log_kept_for`, `left_out`, `behind` and `booting` are the names of the first
     // release.
@@ -53,14 +79,20 @@ pub fn document(
     });
     let datacenters = health.datacenters.iter().map(|name| {
         json!({
-            "datacenter": name.as_str(), "down": health.is_down(name), "may_be_lost": health.survives_loss_of(name),
-            "witness": health.witnesses.contains(name), "read_region": health.read_regions.contains(name),
+            "datacenter": name.as_str(),
+            "down": health.is_down(name),
+            "may_be_lost": health.survives_loss_of(name),
+            "witness": health.witnesses.contains(name),
+            "read_region": health.read_regions.contains(name),
         })
     });
     let spares = health.spares.iter().map(|spare| {
         json!({
-            "node": spare.node.as_str(), "datacenter": spare.datacenter.as_str(), "free": spare.holds.is_empty(),
-            "partitions": describe(&spare.holds), "needed": spare.is_needed,
+            "node": spare.node.as_str(),
+            "datacenter": spare.datacenter.as_str(),
+            "free": spare.holds.is_empty(),
+            "partitions": describe(&spare.holds),
+            "needed": spare.is_needed,
         })
     });
     let truncation = health.truncation.as_ref();
@@ -79,7 +111,8 @@ pub fn document(
         "datacenter": status.datacenter.as_str(),
         "recent": status.recent.map(|v| json!({ "epoch": v.epoch.0, "index": v.index.0 })),
         "history": health.past.map(|past| json!({
-            "oldest": past.oldest.to_string(), "earliest": past.earliest.map(|time| time.to_string()),
+            "oldest": past.oldest.to_string(),
+            "earliest": past.earliest.map(|time| time.to_string()),
         })),
         "backups": health.backups.iter().map(backups::document).collect::<Vec<_>>(),
         "log": log.collect::<Vec<_>>(),
@@ -87,10 +120,16 @@ pub fn document(
         "requests": status.requests,
         "hedges": status.hedges,
         "load": load.map(|(node, load)| load_document(node, load)),
-        "coverage": health.replicas.iter().map(|(datacenter, ranges)| json!({
-            "datacenter": datacenter.as_str(),
-            "pieces": ranges.iter().map(range_document).collect::<Vec<_>>(),
-        })).collect::<Vec<_>>(),
+        "coverage": health
+            .replicas
+            .iter()
+            .map(|(datacenter, ranges)| {
+                json!({
+                    "datacenter": datacenter.as_str(),
+                    "pieces": ranges.iter().map(range_document).collect::<Vec<_>>(),
+                })
+            })
+            .collect::<Vec<_>>(),
         "log_retention": truncation.map(|(truncation, options)| truncation.document(options)),
         "log_kept_for": truncation.map(|(truncation, options)| truncation.sentence(options)),
         "weaknesses": weaknesses.collect::<Vec<_>>(),
@@ -102,15 +141,26 @@ pub fn load_document(node: &Name, load: &ApiLoadReply) -> serde_json::Value {
     let ApiLoadReply { requests, hedges, probes, out, running, waiting, refused, views } = load;
     let views = views.iter().map(|view| match &view.status {
         Ok(ViewLoadReply { calls, answered, cancelled, refused }) => json!({
-            "node": view.node.as_str(), "calls": calls, "answered": answered, "cancelled": cancelled, "refused": refused,
+            "node": view.node.as_str(),
+            "calls": calls,
+            "answered": answered,
+            "cancelled": cancelled,
+            "refused": refused,
         }),
         Err(error) => json!({ "node": view.node.as_str(), "error": error }),
     });
     let ejected = out.iter().map(Name::as_str).collect::<Vec<_>>();
     json!({
-        "answered_by": node.as_str(), "requests": requests, "hedges": hedges, "probes": probes,
-        "ejected": ejected, "left_out": ejected,
-        "running": running, "waiting": waiting, "refused": refused, "views": views.collect::<Vec<_>>(),
+        "answered_by": node.as_str(),
+        "requests": requests,
+        "hedges": hedges,
+        "probes": probes,
+        "ejected": ejected,
+        "left_out": ejected,
+        "running": running,
+        "waiting": waiting,
+        "refused": refused,
+        "views": views.collect::<Vec<_>>(),
     })
 }
 

@@ -45,24 +45,41 @@ fn quorum_fields(quorum: &Option<Quorum>) -> Value {
 fn cause_fields(cause: &Cause) -> Value {
     match cause {
         Cause::DatacenterDown { datacenter, nodes, writes_work, queries_work, needed } => json!({
-            "kind": "datacenter_down", "datacenter": datacenter.as_str(), "nodes": names(nodes), "writes_work": writes_work,
-            "queries_work": queries_work, "needed": names(needed),
+            "kind": "datacenter_down",
+            "datacenter": datacenter.as_str(),
+            "nodes": names(nodes),
+            "writes_work": writes_work,
+            "queries_work": queries_work,
+            "needed": names(needed),
         }),
         Cause::SinglePointOfFailure { losses, voters } => json!({
-            "kind": "single_point_of_failure", "datacenters": losses.iter().map(loss_fields).collect::<Vec<_>>(),
+            "kind": "single_point_of_failure",
+            "datacenters": losses.iter().map(loss_fields).collect::<Vec<_>>(),
             "voters": names(voters),
         }),
         Cause::LogNodeSuperseded { node } => {
             json!({ "kind": "log_node_superseded", "node": node.as_str() })
         }
         Cause::VoterLostDisk { node, has_older_disk } => {
-            json!({ "kind": "voter_lost_disk", "node": node.as_str(), "older_disk": has_older_disk })
+            json!({
+                "kind": "voter_lost_disk",
+                "node": node.as_str(),
+                "older_disk": has_older_disk,
+            })
         }
         Cause::VoterLagging { node, entries, is_advancing } => {
-            json!({ "kind": "voter_lagging", "node": node.as_str(), "entries": entries, "advancing": is_advancing })
+            json!({
+                "kind": "voter_lagging",
+                "node": node.as_str(),
+                "entries": entries,
+                "advancing": is_advancing,
+            })
         }
         Cause::ApiNodeUnreachable { node, datacenter, error } => json!({
-            "kind": "api_node_unreachable", "node": node.as_str(), "datacenter": datacenter.as_str(), "error": error,
+            "kind": "api_node_unreachable",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "error": error,
         }),
         Cause::NodesUndiscovered { nodes, by } => {
             json!({ "kind": "nodes_undiscovered", "nodes": names(nodes), "by": by.as_str() })
@@ -73,21 +90,37 @@ fn cause_fields(cause: &Cause) -> Value {
             document
         }
         Cause::ViewStalled { node, datacenter, entries } => json!({
-            "kind": "view_stalled", "node": node.as_str(), "datacenter": datacenter.as_str(), "entries": entries,
+            "kind": "view_stalled",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "entries": entries,
         }),
         Cause::NoLeader { quorum, silent } => {
-            json!({ "kind": "no_leader", "quorum": quorum_fields(quorum), "not_responding": names(silent) })
+            json!({
+                "kind": "no_leader",
+                "quorum": quorum_fields(quorum),
+                "not_responding": names(silent),
+            })
         }
         Cause::LogNodeUnreachable { node, datacenter, error, quorum } => json!({
-            "kind": "log_node_unreachable", "node": node.as_str(), "datacenter": datacenter.as_str(), "error": error,
+            "kind": "log_node_unreachable",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "error": error,
             "quorum": quorum_fields(quorum),
         }),
         Cause::ViewUnreachable { node, datacenter, error } => json!({
-            "kind": "view_unreachable", "node": node.as_str(), "datacenter": datacenter.as_str(), "error": error,
+            "kind": "view_unreachable",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "error": error,
         }),
         Cause::Restoring { node, datacenter, state } => state.document(node, datacenter),
         Cause::ViewLagging { node, datacenter, entries, is_receiving } => json!({
-            "kind": "view_lagging", "node": node.as_str(), "datacenter": datacenter.as_str(), "entries": entries,
+            "kind": "view_lagging",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "entries": entries,
             "receiving": is_receiving,
         }),
         Cause::ViewEjected { node, by } => {
@@ -102,21 +135,35 @@ fn cause_fields(cause: &Cause) -> Value {
             last_copy,
             ..
         }) => json!({
-            "kind": "missing_replica", "datacenter": datacenter.as_str(),
-            "spaces": spaces.iter().map(|space| space.as_str()).collect::<Vec<_>>(), "range": range_name(range),
-            "only": only.as_ref().map(Name::as_str), "elsewhere": names(elsewhere), "last_copy": last_copy,
+            "kind": "missing_replica",
+            "datacenter": datacenter.as_str(),
+            "spaces": spaces.iter().map(|space| space.as_str()).collect::<Vec<_>>(),
+            "range": range_name(range),
+            "only": only.as_ref().map(Name::as_str),
+            "elsewhere": names(elsewhere),
+            "last_copy": last_copy,
         }),
         Cause::TopologyOutdated { node, holds, topology } => json!({
-            "kind": "topology_outdated", "node": node.as_str(), "holds": describe(holds), "topology": describe(topology),
+            "kind": "topology_outdated",
+            "node": node.as_str(),
+            "holds": describe(holds),
+            "topology": describe(topology),
         }),
         Cause::LogDiskFull { node, free_bytes, stops_writes } => json!({
-            "kind": "log_disk_full", "node": node.as_str(), "free_bytes": free_bytes, "stops_writes": stops_writes,
+            "kind": "log_disk_full",
+            "node": node.as_str(),
+            "free_bytes": free_bytes,
+            "stops_writes": stops_writes,
         }),
         Cause::LeaderStalled { node, report } => {
             json!({ "kind": "leader_stalled", "node": node.as_str(), "report": report })
         }
         Cause::Ailing { nodes, datacenter, ailment } => {
-            let mut cause = json!({ "kind": ailments::kind_of(ailment), "nodes": names(nodes), "datacenter": datacenter.as_str() });
+            let mut cause = json!({
+                "kind": ailments::kind_of(ailment),
+                "nodes": names(nodes),
+                "datacenter": datacenter.as_str(),
+            });
             match ailment {
                 Ailment::LossyLink { to, .. } => cause["to"] = to.as_str().into(),
                 Ailment::SlowDisk { role, .. }
@@ -139,7 +186,11 @@ fn cause_fields(cause: &Cause) -> Value {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
         Cause::RepairGivenUp(record) => {
-            json!({ "kind": "repair_given_up", "node": record.node, "repair": crate::repairs::record_document(record) })
+            json!({
+                "kind": "repair_given_up",
+                "node": record.node,
+                "repair": crate::repairs::record_document(record),
+            })
         }
         Cause::BackupsUnknown(why) => json!({ "kind": "backups_unknown", "error": why }),
         Cause::Backup { url, fault } => fault.document(url),
@@ -157,7 +208,12 @@ fn cause_fields(cause: &Cause) -> Value {
 }
 
 fn loss_fields(Loss { datacenter, has_no_quorum, has_no_views, has_no_api }: &Loss) -> Value {
-    json!({ "datacenter": datacenter.as_str(), "no_quorum": has_no_quorum, "no_views": has_no_views, "no_api": has_no_api })
+    json!({
+        "datacenter": datacenter.as_str(),
+        "no_quorum": has_no_quorum,
+        "no_views": has_no_views,
+        "no_api": has_no_api,
+    })
 }
 
 fn problem_fields(problem: &ViewProblem) -> Value {
@@ -173,7 +229,11 @@ fn problem_fields(problem: &ViewProblem) -> Value {
 }
 
 fn incident_fields(Incident { node, at, is_hang, .. }: &Incident) -> Value {
-    json!({ "node": node.as_str(), "unix_time": at.as_secs(), "kind": if *is_hang { "hang" } else { "crash" } })
+    json!({
+        "node": node.as_str(),
+        "unix_time": at.as_secs(),
+        "kind": if *is_hang { "hang" } else { "crash" },
+    })
 }
 
 fn remedy_fields(remedy: &Remedy) -> Value {
@@ -196,7 +256,9 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::ReplaceVoter(node) => json!({ "kind": "replace_voter", "node": node.as_str() }),
         Remedy::RebuildLog(node) => json!({ "kind": "rebuild_log", "node": node.as_str() }),
         Remedy::RebuildDamagedLog { node, new_leader } => json!({
-            "kind": "rebuild_damaged_log", "node": node.as_str(), "new_leader": new_leader.as_ref().map(Name::as_str),
+            "kind": "rebuild_damaged_log",
+            "node": node.as_str(),
+            "new_leader": new_leader.as_ref().map(Name::as_str),
         }),
         Remedy::TransferLeadership(node) => {
             json!({ "kind": "transfer_leadership", "node": node.as_str() })
@@ -213,7 +275,11 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         }
         Remedy::Replicas(coverage::Remedy::Repartition(partitions))
         | Remedy::FinishRepartition(partitions) => {
-            json!({ "kind": "repartition", "partitions": partitions.count(), "partitioning": partitions.to_string() })
+            json!({
+                "kind": "repartition",
+                "partitions": partitions.count(),
+                "partitioning": partitions.to_string(),
+            })
         }
         Remedy::Replicas(coverage::Remedy::Add(view)) => json!({
             "kind": "add_view", "node": view.node.as_str(), "datacenter": view.datacenter.as_str(),
@@ -228,7 +294,11 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         }
         Remedy::CheckLoad(node) => json!({ "kind": "check_load", "node": node.as_str() }),
         Remedy::UpdateTopology { node, lines } => {
-            json!({ "kind": "update_topology", "node": node.as_str(), "topology": lines.lines().collect::<Vec<_>>() })
+            json!({
+                "kind": "update_topology",
+                "node": node.as_str(),
+                "topology": lines.lines().collect::<Vec<_>>(),
+            })
         }
         Remedy::Config(remedy) => remedy.document(),
         Remedy::RenewCertificates => json!({ "kind": "renew_certificates" }),

@@ -61,8 +61,13 @@ impl Restoring {
 
     pub(super) fn document(&self, node: &Name, datacenter: &Name) -> Value {
         json!({
-            "kind": "restoring", "node": node.as_str(), "datacenter": datacenter.as_str(), "role": self.role.as_str(),
-            "done_bytes": self.done_bytes, "total_bytes": self.total_bytes, "obstacle": self.obstacle,
+            "kind": "restoring",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "role": self.role.as_str(),
+            "done_bytes": self.done_bytes,
+            "total_bytes": self.total_bytes,
+            "obstacle": self.obstacle,
         })
     }
 }

@@ -40,7 +40,12 @@ fn links(nodes: &[NodeStatus<NodeMetricsReply>]) -> Vec<Value> {
     }
     shortest
         .iter()
-        .map(|(between, time)| json!({ "between": between, "round_trip_ms": time.as_secs_f64() * 1e3 }))
+        .map(|(between, time)| {
+            json!({
+                "between": between,
+                "round_trip_ms": time.as_secs_f64() * 1e3,
+            })
+        })
         .collect()
 }
 

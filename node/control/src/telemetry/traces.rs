@@ -40,7 +40,8 @@ impl Exporter {
         let Some(endpoint) = endpoint.filter(|_| !is_off) else { return Ok(None) };
         if !endpoint.starts_with("http://") {
             return Err(TracesError(
-                "the OTLP endpoint must be a collector's http:// URL, such as http://localhost:4318".into(),
+                "the OTLP endpoint must be a collector's http:// URL, such as http://localhost:4318"
+                    .into(),
             ));
         }
         let ratio = ratio(

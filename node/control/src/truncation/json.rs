@@ -33,7 +33,10 @@ fn retention(retention: &Retention) -> Value {
             json!({ "kind": "log_node", "node": node.as_str(), "from": from.0 })
         }
         Retention::View { node, datacenter, from } => json!({
-            "kind": "view", "node": node.as_str(), "datacenter": datacenter.as_str(), "from": from.0,
+            "kind": "view",
+            "node": node.as_str(),
+            "datacenter": datacenter.as_str(),
+            "from": from.0,
         }),
         Retention::Backup { url, from } => json!({ "kind": "backup", "url": url, "from": from.0 }),
         Retention::KeepEntries { from } => json!({ "kind": "keep_entries", "from": from.0 }),

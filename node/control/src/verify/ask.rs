@@ -144,7 +144,13 @@ async fn compare_once(
         let scan = scan.then_some(after);
         let asked = table.iter().map(|view| ask(env, views, view, at, scan, deadline));
         let answers: Vec<_> = join_all(asked).await;
-        let is_outdated = |answer: &Result<ViewVerifyReply, CallError>| matches!(answer, Err(e) if e.code == Code::TooOld || e.code == Code::WrongEpoch);
+        let is_outdated = |answer: &Result<ViewVerifyReply, CallError>| {
+            matches!(
+                answer,
+                Err(e)
+                    if e.code == Code::TooOld || e.code == Code::WrongEpoch
+            )
+        };
         if attempt < ATTEMPTS && answers.iter().any(is_outdated) {
             env.sleep(Duration::from_millis(100)).await;
             continue;

@@ -79,7 +79,13 @@ impl Query {
 impl Update {
     /// As [`Query::choices`].
     pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
-        let reads_data = |operation: &Operation| matches!(operation, Operation::Modify(modify) if follows_inference(modify));
+        let reads_data = |operation: &Operation| {
+            matches!(
+                operation,
+                Operation::Modify(modify)
+                    if follows_inference(modify)
+            )
+        };
         let may_infer = self.operations.iter().any(reads_data);
         Choices {
             union: union.or((!self.reads_default_graph()).then_some(false)),

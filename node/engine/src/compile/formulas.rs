@@ -85,7 +85,11 @@ impl Compiler<'_> {
             }
             value => value,
         };
-        let is_opaque = matches!(&written, oxrdf::Term::Literal(literal) if !literal.datatype().as_str().starts_with(XSD));
+        let is_opaque = matches!(
+            &written,
+            oxrdf::Term::Literal(literal)
+                if !literal.datatype().as_str().starts_with(XSD)
+        );
         Ok(Some(Constant { id, term, value, is_opaque }))
     }
 }

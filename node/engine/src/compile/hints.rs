@@ -63,7 +63,13 @@ impl Compiler<'_> {
         };
         let var = self.var(variable);
         self.meter.spend(VISIT_STEPS * block.steps.len())?;
-        let has_object = |triple: &&Triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(own)] if own == var);
+        let has_object = |triple: &&Triple| {
+            matches!(
+                triple.slots,
+                [Slot::Var(_), Slot::Constant(_), Slot::Var(own)]
+                    if own == var
+            )
+        };
         let Some(triple) =
             triples(&block.steps).find(has_object).filter(|_| block.may_bind_early(var))
         else {
@@ -168,7 +174,13 @@ impl Compiler<'_> {
         let branches = || inner.steps.iter().flat_map(few_branches);
         let mut all =
             triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
-        let searches = |step: &JoinStep| matches!(&step.action, Action::Provider(provider) if SpatialPattern::of(&**provider).is_some());
+        let searches = |step: &JoinStep| {
+            matches!(
+                &step.action,
+                Action::Provider(provider)
+                    if SpatialPattern::of(&**provider).is_some()
+            )
+        };
         if self.cx.setup.site.sends_fragments()
             && all.all(is_in_star)
             && !inner.steps.iter().any(searches)

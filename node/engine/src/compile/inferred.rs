@@ -184,7 +184,13 @@ fn member_anyway<'t>(
         let mut ends = [(&other.subject, false), (&other.object, true)]
             .into_iter()
             .filter(|(end, _)| **end == triple.subject);
-        matches!(&other.predicate, Name::Iri(property) if ends.any(|(_, is_object)| schema.gives_class(property.as_str(), is_object, class.as_str())))
+        matches!(
+            &other.predicate,
+            Name::Iri(property)
+                if ends.any(|(_, is_object)| {
+                    schema.gives_class(property.as_str(), is_object, class.as_str())
+                })
+        )
     };
     (predicate.as_str() == rdf::TYPE.as_str() && others.iter().take(NEIGHBOURS_MAX).any(gives_it))
         .then_some(node)

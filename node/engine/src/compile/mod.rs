@@ -401,7 +401,13 @@ impl Write for Label {
 
 /// Whether a pattern is the only step of its join, so that nothing travels with it to the views.
 fn has_lone_pattern(node: &Node) -> bool {
-    let is_below = |step: &JoinStep| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
+    let is_below = |step: &JoinStep| {
+        matches!(
+            &step.action,
+            Action::Subquery(subquery)
+                if has_lone_pattern(&subquery.node)
+        )
+    };
     match node {
         Node::Modified { input, .. } => has_lone_pattern(input),
         Node::Join(join) => {

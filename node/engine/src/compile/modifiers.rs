@@ -165,17 +165,31 @@ impl Compiler<'_> {
                 if let Some(argument) = &argument {
                     block.sensitive |= &(&argument.uses.vars - &block.certain);
                 }
-                let distinct = aggregate
-                    .distinct
-                    .then(|| argument.as_ref().map_or(&solution, |argument| &argument.uses.vars).clone());
+                let distinct = aggregate.distinct.then(|| {
+                    argument.as_ref().map_or(&solution, |argument| &argument.uses.vars).clone()
+                });
                 this.owe(size_of::<Aggregation>() + distinct.as_ref().map_or(0, Bits::heap_bytes));
                 this.settle()?;
                 // A variable that is always bound need not be fetched to be counted.
-                let counts_rows =
-                    matches!(function, Function::Count) && distinct.is_none() && !this.cx.setup.site.lacks_terms();
-                let is_certain = |code: &Code| matches!(code, Code::Variable(var) if block.certain.contains(*var));
-                let argument = argument.filter(|argument| !counts_rows || !is_certain(&argument.code));
-                group.aggregates.push(Aggregation { function, argument, distinct, result, partial: None });
+                let counts_rows = matches!(function, Function::Count)
+                    && distinct.is_none()
+                    && !this.cx.setup.site.lacks_terms();
+                let is_certain = |code: &Code| {
+                    matches!(
+                        code,
+                        Code::Variable(var)
+                            if block.certain.contains(*var)
+                    )
+                };
+                let argument =
+                    argument.filter(|argument| !counts_rows || !is_certain(&argument.code));
+                group.aggregates.push(Aggregation {
+                    function,
+                    argument,
+                    distinct,
+                    result,
+                    partial: None,
+                });
             }
             Ok(block)
         })?;
@@ -257,7 +271,13 @@ fn partial_call(aggregation: &Aggregation) -> Option<FilterText> {
 
 fn are_selected(keys: &[OrderKey], variables: &[Variable]) -> bool {
     let selected: HashSet<&Variable> = variables.iter().collect();
-    keys.iter().all(|key| matches!(&key.expression, Expression::Variable(variable) if selected.contains(variable)))
+    keys.iter().all(|key| {
+        matches!(
+            &key.expression,
+            Expression::Variable(variable)
+                if selected.contains(variable)
+        )
+    })
 }
 
 fn function(name: &AggregateFunction) -> Result<Function> {

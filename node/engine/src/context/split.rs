@@ -85,7 +85,11 @@ impl Context<'_> {
 
     /// Whether a trial waits to be judged. The query pauses for that.
     pub(crate) fn has_trial(&self) -> bool {
-        matches!(&self.setup.part, Part::OnTrial(reported) if self.is_on_trial() && lock(reported).is_some())
+        matches!(
+            &self.setup.part,
+            Part::OnTrial(reported)
+                if self.is_on_trial() && lock(reported).is_some()
+        )
     }
 
     pub(crate) fn take_trial(&self) -> Option<Trial> {

@@ -555,7 +555,13 @@ impl Join {
         pending: &Bits,
         batch: &Batch,
     ) -> Result<bool> {
-        let is_covered = || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.state.traversed.covers(triple, batch));
+        let is_covered = || {
+            matches!(
+                &self.steps[chosen].action,
+                Action::Triple(triple)
+                    if cx.state.traversed.covers(triple, batch)
+            )
+        };
         if is_covered() {
             return Ok(true);
         }

@@ -417,7 +417,13 @@ fn pattern_of(node: &Node, var: Var) -> Option<(&Join, usize)> {
         // A scan may find a row more than once.
         Node::Join(join) if join.is_volatile => None,
         Node::Join(join) => {
-            let has_object = |triple: &Triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(object)] if object == var);
+            let has_object = |triple: &Triple| {
+                matches!(
+                    triple.slots,
+                    [Slot::Var(_), Slot::Constant(_), Slot::Var(object)]
+                        if object == var
+                )
+            };
             Some((
                 join,
                 join.steps.iter().position(|step| {

@@ -257,7 +257,13 @@ impl Join {
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
         // A filter on ids costs next to nothing, and one that the estimates include belongs to its
         // pattern.
-        let is_free = |step: &JoinStep| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty() || condition.is_estimated);
+        let is_free = |step: &JoinStep| {
+            matches!(
+                &step.action,
+                Action::Filter(condition)
+                    if condition.uses.terms.is_empty() || condition.is_estimated
+            )
+        };
         if let Some(step) = pending
             .iter()
             .find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
@@ -295,8 +301,11 @@ impl Join {
             let step = &self.steps[i];
             let is_awaited =
                 |other: &JoinStep| other.mentions.meets(&step.binds) || other.after.contains(i);
-            matches!(&step.action, Action::Bind(_, value) if value.uses.vars.is_empty() && !value.uses.volatile)
-                && !pending.without(i).iter().any(|other| is_awaited(&self.steps[other]))
+            matches!(
+                &step.action,
+                Action::Bind(_, value)
+                    if value.uses.vars.is_empty() && !value.uses.volatile
+            ) && !pending.without(i).iter().any(|other| is_awaited(&self.steps[other]))
         };
         let others: Bits = pending.iter().filter(|i| !can_wait(*i)).collect();
         let are_expressions = others.iter().all(|i| self.steps[i].is_expression());

@@ -158,7 +158,11 @@ impl Node {
     }
 
     fn has_filter(&self) -> bool {
-        matches!(self, Node::Join(join) if join.steps.iter().any(|step| matches!(step.action, Action::Filter(_))))
+        matches!(
+            self,
+            Node::Join(join)
+                if join.steps.iter().any(|step| matches!(step.action, Action::Filter(_)))
+        )
     }
 }
 

@@ -11,7 +11,9 @@ macro_rules! vocabulary {
     ($($field:ident: $namespace:ident $name:literal,)+) => {
         pub struct Vocabulary { $(pub $field: TermId,)+ }
 
-        pub static IDS: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary { $($field: id_of(&[$namespace, $name].concat()),)+ });
+        pub static IDS: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
+            $($field: id_of(&[$namespace, $name].concat()),)+
+        });
 
         /// All of them.
         pub fn iris() -> Vec<String> {

@@ -23,16 +23,25 @@ pub fn iri(name: &str) -> NamedNode {
 fn quads() -> impl Strategy<Value = Vec<Quad>> {
     let node = prop_oneof![
         6 => (0..6u8).prop_map(|n| NamedOrBlankNode::from(iri(&format!("n{n}")))),
-        1 => (0..2u8).prop_map(|n| NamedOrBlankNode::from(BlankNode::new_unchecked(format!("{STORED_BLANK}{n}")))),
+        1 => (0..2u8).prop_map(|n| {
+            NamedOrBlankNode::from(BlankNode::new_unchecked(format!("{STORED_BLANK}{n}")))
+        }),
     ];
     let property = || (0..3u8).prop_map(|n| iri(&format!("p{n}")));
     let object = prop_oneof![
         6 => node.clone().prop_map(Term::from),
-        2 => (node.clone(), property(), node.clone()).prop_map(|(s, p, o)| Triple::new(s, p, o).into()),
+        2 => (node.clone(), property(), node.clone())
+            .prop_map(|(s, p, o)| Triple::new(s, p, o).into()),
         1 => (0..3i64).prop_map(|n| Term::from(Literal::from(n))),
-        1 => (0..2u8).prop_map(|n| Literal::new_typed_literal(format!("0{n}"), oxrdf::vocab::xsd::INTEGER).into()),
         1 => (0..2u8).prop_map(|n| {
-            Literal::new_language_tagged_literal_unchecked(format!("a text that fits into no id, number {n}"), "en").into()
+            Literal::new_typed_literal(format!("0{n}"), oxrdf::vocab::xsd::INTEGER).into()
+        }),
+        1 => (0..2u8).prop_map(|n| {
+            Literal::new_language_tagged_literal_unchecked(
+                format!("a text that fits into no id, number {n}"),
+                "en",
+            )
+            .into()
         }),
     ];
     let graph = prop_oneof![

@@ -408,23 +408,25 @@ fn of_centres(symbol: &str) -> &'static [&'static str] {
 pub const NUMBERS: &str = "0 1 2 3 4 5 6 7 8 9 10 11 -1 -7 01 +5 007 1.0 1.5 1.50 -0.25 +2.5 \
                            '3'^^xsd:int '9'^^xsd:byte '04'^^xsd:long 1.5E0 -2.0E0 8e0 \
                            '0.5'^^xsd:double '6'^^xsd:float '7.50'^^xsd:float";
-pub const TIMES: &str = "'2020-01-01T00:00:00Z'^^xsd:dateTime '2019-12-31T19:00:00-05:00'^^xsd:dateTime \
-     '2020-01-01T00:00:00'^^xsd:dateTime '2020-01-01T00:00:00+00:00'^^xsd:dateTime \
-     '2019-12-31T24:00:00Z'^^xsd:dateTime '2020-01-01T01:00:00+14:00'^^xsd:dateTime \
-     '2020-02-29T23:59:59.5Z'^^xsd:dateTime '2020-02-29T23:59:59.500Z'^^xsd:dateTime \
-     '1969-07-20T20:17:40'^^xsd:dateTime '2020-01-02T13:00:00Z'^^xsd:dateTime \
-     '2020-01-01T00:00:00Z'^^xsd:dateTimeStamp '12020-01-01T00:00:00Z'^^xsd:dateTime \
-     '2020-01-01'^^xsd:date '2020-01-01Z'^^xsd:date '2021-06-30+02:00'^^xsd:date \
-     '2020'^^xsd:gYear '2019Z'^^xsd:gYear '2020-02'^^xsd:gYearMonth";
-pub const OTHERS: &str = ":n1 :n2 '' 'a' 'ab' 'B' 'é' 'a-text-that-fits-into-no-id' 'http://example.com/n1' 'a'@en \
-     'ab'@de 'a'@en-gb 'a'@ar--rtl 'a-text-that-fits-into-no-id'@en true false '1'^^xsd:boolean \
-     'x'^^xsd:integer 'a'^^:type 'P1D'^^xsd:dayTimeDuration 'PT24H'^^xsd:duration \
-     'P1M'^^xsd:yearMonthDuration '12:00:00'^^xsd:time <<(<x:a><x:b>1)>> <<(<x:a><x:b>01)>> 0.1 \
-     '0.1'^^xsd:float 1.0E-1 16777217 '16777216'^^xsd:float 9007199254740993 9.007199254740992E15 \
-     -0.0E0 'NaN'^^xsd:double '-INF'^^xsd:float 1.0E300 -2.5 -0.5E0 0.333333333333333333 \
-     0.1234567890123456789 170141183460469231731687303715884105727 \
-     -170141183460469231731687303715884105728 1701411834604692317316873037158841057270 \
-     '9999-12-31T23:00:00-05:00'^^xsd:dateTime '10000-01-01T04:00:00Z'^^xsd:dateTime";
+pub const TIMES: &str = "'2020-01-01T00:00:00Z'^^xsd:dateTime \
+    '2019-12-31T19:00:00-05:00'^^xsd:dateTime \
+    '2020-01-01T00:00:00'^^xsd:dateTime '2020-01-01T00:00:00+00:00'^^xsd:dateTime \
+    '2019-12-31T24:00:00Z'^^xsd:dateTime '2020-01-01T01:00:00+14:00'^^xsd:dateTime \
+    '2020-02-29T23:59:59.5Z'^^xsd:dateTime '2020-02-29T23:59:59.500Z'^^xsd:dateTime \
+    '1969-07-20T20:17:40'^^xsd:dateTime '2020-01-02T13:00:00Z'^^xsd:dateTime \
+    '2020-01-01T00:00:00Z'^^xsd:dateTimeStamp '12020-01-01T00:00:00Z'^^xsd:dateTime \
+    '2020-01-01'^^xsd:date '2020-01-01Z'^^xsd:date '2021-06-30+02:00'^^xsd:date \
+    '2020'^^xsd:gYear '2019Z'^^xsd:gYear '2020-02'^^xsd:gYearMonth";
+pub const OTHERS: &str = ":n1 :n2 '' 'a' 'ab' 'B' 'é' 'a-text-that-fits-into-no-id' \
+    'http://example.com/n1' 'a'@en \
+    'ab'@de 'a'@en-gb 'a'@ar--rtl 'a-text-that-fits-into-no-id'@en true false '1'^^xsd:boolean \
+    'x'^^xsd:integer 'a'^^:type 'P1D'^^xsd:dayTimeDuration 'PT24H'^^xsd:duration \
+    'P1M'^^xsd:yearMonthDuration '12:00:00'^^xsd:time <<(<x:a><x:b>1)>> <<(<x:a><x:b>01)>> 0.1 \
+    '0.1'^^xsd:float 1.0E-1 16777217 '16777216'^^xsd:float 9007199254740993 9.007199254740992E15 \
+    -0.0E0 'NaN'^^xsd:double '-INF'^^xsd:float 1.0E300 -2.5 -0.5E0 0.333333333333333333 \
+    0.1234567890123456789 170141183460469231731687303715884105727 \
+    -170141183460469231731687303715884105728 1701411834604692317316873037158841057270 \
+    '9999-12-31T23:00:00-05:00'^^xsd:dateTime '10000-01-01T04:00:00Z'^^xsd:dateTime";
 
 /// Each form of a query about values.
 pub const VALUE_QUERIES: &[&str] = &[

@@ -5,7 +5,8 @@ use crate::testing::{Database, Memory};
 use beam_wire::settings::Ruleset;
 use oxrdfio::{RdfFormat, RdfParser};
 
-const PREFIXES: &str = "PREFIX : <x:> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
+const PREFIXES: &str = "PREFIX : <x:> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> \
+    PREFIX owl: <http://www.w3.org/2002/07/owl#>";
 
 fn inferring(facts: &str) -> Memory {
     let text = format!("{PREFIXES} {facts} .");

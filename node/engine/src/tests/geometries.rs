@@ -7,7 +7,8 @@ use oxrdf::{GraphName, Literal, NamedNode, Quad, Term};
 use std::sync::atomic::Ordering::Relaxed;
 
 const GEO: &str = "http://www.opengis.net/ont/geosparql#";
-const PREFIXES: &str = "PREFIX : <urn:x:> PREFIX geo: <http://www.opengis.net/ont/geosparql#> PREFIX geof: <http://www.opengis.net/def/function/geosparql/>";
+const PREFIXES: &str = "PREFIX : <urn:x:> PREFIX geo: <http://www.opengis.net/ont/geosparql#> \
+    PREFIX geof: <http://www.opengis.net/def/function/geosparql/>";
 
 fn fact(subject: &str, predicate: &str, datatype: &str, text: &str) -> Quad {
     let iri = |name: &str| NamedNode::new_unchecked(format!("urn:x:{name}"));

@@ -745,14 +745,23 @@ proptest! {
         let (before, after) = (memory(&text(&facts)), memory(&text(&after)));
         let (s, p, o, g) = changed;
         let graph = if g == 0 { TermId::DEFAULT_GRAPH } else { id(&format!("g{g}")) };
-        let points = [id(&format!("n{s}")), id(&format!("p{p}")), id(&format!("n{o}")), graph].map(|id| id.point());
+        let points = [id(&format!("n{s}")), id(&format!("p{p}")), id(&format!("n{o}")), graph]
+            .map(|id| id.point());
         let classes = AccessPath::classes(points);
         for condition in CONDITIONS {
-            let update = format!("INSERT {{ ?s :w ?o . ?o :w ?z . ?o :v ?g . :x :y ?n . ?s ?p ?o }} WHERE {{ {condition} }}");
+            let update = format!(
+                "INSERT {{ ?s :w ?o . ?o :w ?z . ?o :v ?g . :x :y ?n . \
+                 ?s ?p ?o }} WHERE {{ {condition} }}"
+            );
             let (first, second) = (plan(&before, &update).unwrap(), plan(&after, &update).unwrap());
             if first.inserts != second.inserts {
                 let touched = classes.iter().any(|class| first.reads.binary_search(class).is_ok());
-                prop_assert!(touched, "{} changes the result of {}, and its reads do not know", trig(&changed), condition);
+                prop_assert!(
+                    touched,
+                    "{} changes the result of {}, and its reads do not know",
+                    trig(&changed),
+                    condition
+                );
             }
         }
     }

@@ -352,9 +352,11 @@ fn collation_keys_follow_the_alphabet_of_a_language() {
             assert!(keys.is_sorted_by(|a, b| a < b), "{language}: {keys:?}");
         }
     }
-    assert!(
-        matches!(key("fi_FI", "a", true), Err(Error::Refused(reason)) if reason.contains("no language tag"))
-    );
+    assert!(matches!(
+        key("fi_FI", "a", true),
+        Err(Error::Refused(reason))
+            if reason.contains("no language tag")
+    ));
     assert_eq!(key("x-klingon", "ä", false), key("", "ä", true));
     assert_eq!(key("fi", &"東".repeat(5000), true), key("fi", &"東".repeat(9000), true));
     check(

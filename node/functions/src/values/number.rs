@@ -536,11 +536,15 @@ mod tests {
         assert!(matches!(integer.over(&integer), Some(Number::Decimal(_))));
         assert!(matches!(integer.plus(&decimal), Some(Number::Decimal(_))));
         assert!(matches!(decimal.plus(&Number::Float(1.0)), Some(Number::Float(n)) if n == 1.5));
-        assert!(
-            matches!(Number::Float(0.5).plus(&Number::Double(1.0)), Some(Number::Double(n)) if n == 1.5)
-        );
-        assert!(
-            matches!(Number::Double(1.0).over(&Number::integer(0)), Some(Number::Double(n)) if n.is_infinite())
-        );
+        assert!(matches!(
+            Number::Float(0.5).plus(&Number::Double(1.0)),
+            Some(Number::Double(n))
+                if n == 1.5
+        ));
+        assert!(matches!(
+            Number::Double(1.0).over(&Number::integer(0)),
+            Some(Number::Double(n))
+                if n.is_infinite()
+        ));
     }
 }

@@ -272,7 +272,12 @@ mod tests {
     }
 
     fn jwk(seed: u8) -> Value {
-        json!({ "kty": "OKP", "crv": "Ed25519", "kid": "a", "x": BASE64_URL_SAFE_NO_PAD.encode(pair(seed).public_key()) })
+        json!({
+            "kty": "OKP",
+            "crv": "Ed25519",
+            "kid": "a",
+            "x": BASE64_URL_SAFE_NO_PAD.encode(pair(seed).public_key()),
+        })
     }
 
     fn token(header: &Value, claims: &Value, seed: u8) -> Vec<u8> {
@@ -327,7 +332,10 @@ mod tests {
     #[test]
     fn a_claim_is_a_value_or_a_member_of_a_list() {
         let claims = json!({
-            "groups": ["a", "b c"], "realm": { "role": "x y" }, "scope": "read write", "https://e.org/ok": true,
+            "groups": ["a", "b c"],
+            "realm": { "role": "x y" },
+            "scope": "read write",
+            "https://e.org/ok": true,
         });
         let text = token(&json!({ "alg": "EdDSA" }), &claims, 1);
         let has = |claim: &str| Jwt::parse(&text).unwrap().has(&claim.parse().unwrap());

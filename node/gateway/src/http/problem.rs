@@ -266,7 +266,11 @@ impl Problem {
     pub fn into_response(self) -> Response {
         let Problem { status, code, detail, place, headers, unknown, report, .. } = self;
         let mut document = json!({
-            "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "code": code, "detail": detail,
+            "type": "about:blank",
+            "title": status.canonical_reason(),
+            "status": status.as_u16(),
+            "code": code,
+            "detail": detail,
         });
         if let Some((line, column)) = place {
             (document["line"], document["column"]) = (json!(line), json!(column));

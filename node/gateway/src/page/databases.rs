@@ -25,7 +25,10 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let describe = |database: &Database| {
         let last =
             database.dropped.map(|dropped| Version { index: LogIndex(dropped.0 - 1), ..version });
-        json!({ "name": database.name.as_str(), "last_version": last.map(|version| version.to_string()) })
+        json!({
+            "name": database.name.as_str(),
+            "last_version": last.map(|version| version.to_string()),
+        })
     };
     Ok(json(&json!({ "databases": Value::from_iter(databases.iter().map(describe)) })))
 }

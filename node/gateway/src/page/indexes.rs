@@ -22,12 +22,19 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         let analyzer =
             if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
         let kind = if analyzer.is_some() { "text" } else { "spatial" };
-        json!({ "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes })
+        json!({
+            "kind": kind,
+            "predicate": predicate,
+            "analyzer": analyzer,
+            "percent": percent,
+            "bytes": bytes,
+        })
     };
     let unknown = unknown.iter().map(|(node, why)| json!({ "node": node, "detail": why }));
-    Ok(json(
-        &json!({ "indexes": Value::from_iter(indexes.iter().map(describe)), "unknown": Value::from_iter(unknown) }),
-    ))
+    Ok(json(&json!({
+        "indexes": Value::from_iter(indexes.iter().map(describe)),
+        "unknown": Value::from_iter(unknown),
+    })))
 }
 
 /// Defines an index, or gives a text index another analyzer. The views then build it in the

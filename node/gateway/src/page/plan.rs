@@ -34,7 +34,11 @@ async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Proble
         let reads_all = exchange.caller.has(Right::ReadAll);
         let operators =
             Vec::from_iter(plan.operators.iter().map(|operator| describe(operator, reads_all)));
-        let document = json!({ "version": plan.version.to_string(), "operators": operators, "confined": !reads_all });
+        let document = json!({
+            "version": plan.version.to_string(),
+            "operators": operators,
+            "confined": !reads_all,
+        });
         Ok((plan.version, std::future::ready(Ok(json(&document)))))
     };
     read(exchange, Wanted::volatile(), begin).await

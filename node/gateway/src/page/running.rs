@@ -137,8 +137,13 @@ async fn transactions(exchange: &Exchange<'_>) -> Vec<(Name, OpenRecord)> {
 fn describe_transaction((node, transaction): &(Name, OpenRecord)) -> Value {
     let OpenRecord { id, client, user, database, time, memory_bytes } = transaction;
     json!({
-        "id": format!("{id:016x}"), "time_ms": time.as_secs_f64() * 1e3, "token": user, "client": client, "node": node,
-        "database": database, "memory_bytes": memory_bytes,
+        "id": format!("{id:016x}"),
+        "time_ms": time.as_secs_f64() * 1e3,
+        "token": user,
+        "client": client,
+        "node": node,
+        "database": database,
+        "memory_bytes": memory_bytes,
     })
 }
 

@@ -104,7 +104,13 @@ pub async fn where_facts_are(exchange: &Exchange<'_>) -> Result<Response, Proble
     let statement = &sparql::statement(exchange, Request::Query, "")?;
     let respond = |version| async move {
         let found = exchange.client()?.where_facts_are(statement, version).await?;
-        let found = found.map(|found| json!({ "facts": found.facts, "graphs": found.graphs, "exact": found.is_exact }));
+        let found = found.map(|found| {
+            json!({
+                "facts": found.facts,
+                "graphs": found.graphs,
+                "exact": found.is_exact,
+            })
+        });
         Ok(json(&found.unwrap_or_default()))
     };
     read_version(exchange, Wanted::volatile(), respond).await

@@ -176,9 +176,10 @@ pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         Some(Earlier::Transaction(version)) => Some(version),
         None => None,
     };
-    Ok(json(
-        &json!({ "committed": version.is_some(), "version": version.map(|version| version.to_string()) }),
-    ))
+    Ok(json(&json!({
+        "committed": version.is_some(),
+        "version": version.map(|version| version.to_string()),
+    })))
 }
 
 /// Deletes old receipts for as long as the gateway runs.

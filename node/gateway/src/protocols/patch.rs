@@ -321,7 +321,11 @@ fn respond(
     version: Version,
     Patch { totals, findings, .. }: &Patch<'_>,
 ) -> Response {
-    let report = json!({ "version": version.to_string(), "inserts": totals.inserts, "deletes": totals.deletes });
+    let report = json!({
+        "version": version.to_string(),
+        "inserts": totals.inserts,
+        "deletes": totals.deletes,
+    });
     match exchange.wants_representation() {
         _ if findings.has_changes() => json(&findings.add_to(report)),
         true => json(&report),

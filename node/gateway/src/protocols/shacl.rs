@@ -69,7 +69,13 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
 
 /// The part of a report whose results have one focus node.
 fn about(node: &Term, report: Vec<[Term; 3]>) -> Result<Vec<[Term; 3]>, Problem> {
-    let is = |predicate: &Term, name| matches!(predicate, Term::Iri(iri) if iri.strip_prefix(SH) == Some(name));
+    let is = |predicate: &Term, name| {
+        matches!(
+            predicate,
+            Term::Iri(iri)
+                if iri.strip_prefix(SH) == Some(name)
+        )
+    };
     if report.iter().filter(|[_, predicate, _]| is(predicate, "result")).count() >= RESULTS_MAX {
         let detail = format!(
             "the graph has {RESULTS_MAX} results or more, so those of `target` may be missing: \

@@ -363,8 +363,10 @@ impl Reply {
             Reply::Confirmation => whole("text/plain; charset=utf-8", "Update succeeded\n"),
             Reply::Counts => {
                 let mut document = json!({
-                    "version": version.to_string(), "inserted": effect.map(|effect| effect.inserted),
-                    "deleted": effect.map(|effect| effect.deleted), "exact": effect.is_some_and(|effect| effect.exact),
+                    "version": version.to_string(),
+                    "inserted": effect.map(|effect| effect.inserted),
+                    "deleted": effect.map(|effect| effect.deleted),
+                    "exact": effect.is_some_and(|effect| effect.exact),
                 });
                 if let Some(notice) = notice {
                     document["notice"] = notice::document(notice);

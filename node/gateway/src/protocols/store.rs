@@ -304,9 +304,11 @@ impl Graphs<'_> {
         {
             let load = if committed.is_repeat { None } else { uploaded.load };
             json(&uploaded.findings.add_to(json!({
-                    "version": committed.version.to_string(), "facts": facts, "ignored_keys": uploaded.ignored_keys,
-                    "load": load.map(|load| load.to_string()),
-                })))
+                "version": committed.version.to_string(),
+                "facts": facts,
+                "ignored_keys": uploaded.ignored_keys,
+                "load": load.map(|load| load.to_string()),
+            })))
         } else if endpoint == Endpoint::Own || exchange.head.method == Method::DELETE {
             empty(StatusCode::NO_CONTENT)
         } else {

@@ -131,7 +131,11 @@ fn the_buffer_of_a_thin_polygon_near_a_pole_has_no_holes() {
                      -83.61,50.94 -83.64,10.32 -83.45,6.3 -83.74))");
     for kilometres in 230..270 {
         let buffer = strip.metric_buffer(f64::from(kilometres) * 1e3, &Unlimited).unwrap();
-        let is_whole = matches!(buffer.shape(), geo::Geometry::Polygon(polygon) if polygon.interiors().is_empty());
+        let is_whole = matches!(
+            buffer.shape(),
+            geo::Geometry::Polygon(polygon)
+                if polygon.interiors().is_empty()
+        );
         assert!(is_whole, "{kilometres} km");
     }
 }

@@ -137,7 +137,8 @@ fn finite(measure: f64) -> Result<f64> {
 #[cold]
 fn beyond_pole(latitude: f64) -> Error {
     Error::Unsupported(format!(
-        "a geometry has the latitude {latitude:?}, so it can't be measured on the earth: latitudes go from -90 to 90. If its \
-         axes are swapped, write the longitude first, or begin the literal with <http://www.opengis.net/def/crs/EPSG/0/4326>"
+        "a geometry has the latitude {latitude:?}, so it can't be measured on the earth: latitudes \
+         go from -90 to 90. If its axes are swapped, write the longitude first, or begin the \
+         literal with <http://www.opengis.net/def/crs/EPSG/0/4326>"
     ))
 }

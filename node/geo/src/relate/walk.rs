@@ -47,7 +47,11 @@ impl Contact {
     /// nothing new.
     pub fn is_covered(&self) -> bool {
         let is_end = |point| point == self.edge.from || point == self.edge.to;
-        matches!((self.place, self.span), (EdgePoint::Vertex(start), Span::Until(end)) if is_end(start) && is_end(end))
+        matches!(
+            (self.place, self.span),
+            (EdgePoint::Vertex(start), Span::Until(end))
+                if is_end(start) && is_end(end)
+        )
     }
 }
 

@@ -152,7 +152,11 @@ impl Outline {
 
 /// Whether edges seem to follow each other in one path. A wrong guess only makes the tree slower.
 fn is_path(links: &[Link]) -> bool {
-    matches!(links, [first, .., last] if last.ends[1].checked_sub(first.ends[0]) == Some(links.len() as u32))
+    matches!(
+        links,
+        [first, .., last]
+            if last.ends[1].checked_sub(first.ends[0]) == Some(links.len() as u32)
+    )
 }
 
 impl Vertex {

@@ -219,11 +219,15 @@ impl Bootstrapper {
                 self.ensure_first_entry(&first_entry).await?;
             } else {
                 tokio::select! { biased;
-                    changed = changes.changed() => changed.map_err(|_| "Raft has stopped".to_string())?,
+                    changed = changes.changed() => {
+                        changed.map_err(|_| "Raft has stopped".to_string())?
+                    }
                     _ = bootstrap.initialized() => {}
                     // Only a log with data is truncated, and a member that joins after that need
                     // not see the first entry.
-                    changed = truncated.changed() => changed.map_err(|_| "the state machine has stopped".to_string())?,
+                    changed = truncated.changed() => {
+                        changed.map_err(|_| "the state machine has stopped".to_string())?
+                    }
                 }
             }
         }

@@ -33,8 +33,10 @@ pub enum Misdirected {
     )]
     TargetId { node: Name, meant: u64, now: u64 },
     #[error(
-        "the message is of epoch {}, this node is in epoch {}: the log was recovered or restored without one of the two. \
-         `beam log recover` shows which, and archives its log", or_none(.theirs), or_none(.mine)
+        "the message is of epoch {}, this node is in epoch {}: the log was recovered or restored \
+         without one of the two. `beam log recover` shows which, and archives its log",
+        or_none(.theirs),
+        or_none(.mine)
     )]
     Epoch { theirs: Option<u64>, mine: Option<u64> },
 }

@@ -264,11 +264,16 @@ impl LeaderPlacement {
         let last = metrics.last_log_index.unwrap_or(0);
         let full = self.store.is_full();
         let voters = membership.voter_ids().filter(|id| *id != metrics.id).filter_map(|id| {
-            let matched = metrics.replication.as_ref().and_then(|r| r.get(&id)).and_then(|m| m.as_ref());
+            let matched =
+                metrics.replication.as_ref().and_then(|r| r.get(&id)).and_then(|m| m.as_ref());
             let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&id)).and_then(|at| *at);
             let healthy = matched.is_some_and(|m| m.index + LAG_MAX >= last)
                 && answered.is_some_and(|at| at.elapsed() < self.group.timers().election_max * 2)
-                && self.leadership.answers().is_steady(id, self.group.env.now(), self.group.timers().election_max)
+                && self.leadership.answers().is_steady(
+                    id,
+                    self.group.env.now(),
+                    self.group.timers().election_max,
+                )
                 // Leaders with full disks would otherwise hand over to one another all the time.
                 && self.full_disks.of(id).map_or(!full, |full| !full);
             Some(Voter { id, datacenter: membership.get_node(&id)?.datacenter.clone(), healthy })

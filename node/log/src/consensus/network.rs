@@ -564,7 +564,9 @@ impl RaftNetworkV2<LogTypes> for Client {
         };
         tokio::select! { biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
-            answer = sending => read(answer).map_err(|e| StreamingError::Network(NetworkError::new(&e))),
+            answer = sending => {
+                read(answer).map_err(|e| StreamingError::Network(NetworkError::new(&e)))
+            }
         }
     }
 

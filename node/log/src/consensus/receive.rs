@@ -269,7 +269,10 @@ impl Receive {
             tokio::select! { biased;
                 Some(answer) = unprocessed.next() => match answer {
                     Ok(Err(AppendError::HigherVote(higher))) => {
-                        return Err(CallError::never(Code::NotLeader, format!("{vote} was replaced by {higher}")));
+                        return Err(CallError::never(
+                            Code::NotLeader,
+                            format!("{vote} was replaced by {higher}"),
+                        ));
                     }
                     Ok(_) => {}
                     Err(e) => return Err(stopped(e)),

@@ -171,8 +171,9 @@ fn faults_have_their_place() {
     assert_eq!((line, column), (2, 9), "{message}");
     assert!(!message.is_empty() && !message.contains("line"), "{message}");
     assert_eq!(fault("<x:g> {\n <x:s> <x:p> <x:o> .\n <x:s> \"p\" <x:o> }", Format::TriG).0, 3);
-    let xml = "<?xml version=\"1.0\"?>\n<rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n  \
-               <rdf:Description rdf:about=\"é\"\n  /></rdf:RDF>";
+    let xml = "<?xml version=\"1.0\"?>\n\
+        <rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n  \
+        <rdf:Description rdf:about=\"é\"\n  /></rdf:RDF>";
     assert_eq!(fault(xml, Format::RdfXml).0, 3);
     let xml = "<rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n\n \
                <rdf:li></b></rdf:RDF>";
@@ -236,8 +237,9 @@ fn byte_order_marks_and_utf_16_are_read_in_every_format() {
         ("<urn:a> <urn:p> \"é\" .\n", Format::NTriples),
         ("@prefix : <urn:> . :a :p \"é\" .", Format::Turtle),
         (
-            "<?xml version=\"1.0\" encoding=\"UTF-16\"?><r:RDF xmlns:r=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\" xmlns:e=\"urn:\">\
-          <r:Description r:about=\"urn:a\"><e:p>é</e:p></r:Description></r:RDF>",
+            "<?xml version=\"1.0\" encoding=\"UTF-16\"?><r:RDF \
+             xmlns:r=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\" xmlns:e=\"urn:\">\
+             <r:Description r:about=\"urn:a\"><e:p>é</e:p></r:Description></r:RDF>",
             Format::RdfXml,
         ),
         ("{\"@id\": \"urn:a\", \"urn:p\": \"é\"}", Format::JsonLd),

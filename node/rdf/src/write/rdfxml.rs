@@ -198,7 +198,13 @@ fn is_portable(c: char) -> bool {
         matches!(c, 'À'..='Ö' | 'Ø'..='ö' | 'ø'..='ı' | 'Ĵ'..='ľ' | 'Ł'..='ň' | 'Ŋ'..='ž');
     let is_greek = matches!(c, '\u{391}'..='\u{3A1}' | '\u{3A3}'..='\u{3CE}');
     let is_cyrillic = matches!(c, '\u{40E}'..='\u{44F}' | '\u{451}'..='\u{45C}');
-    let is_east_asian = matches!(c, '\u{3041}'..='\u{3094}' | '\u{30A1}'..='\u{30FA}' | '\u{4E00}'..='\u{9FA5}' | '\u{AC00}'..='\u{D7A3}');
+    let is_east_asian = matches!(
+        c,
+        '\u{3041}'..='\u{3094}'
+            | '\u{30A1}'..='\u{30FA}'
+            | '\u{4E00}'..='\u{9FA5}'
+            | '\u{AC00}'..='\u{D7A3}'
+    );
     c.is_ascii_alphanumeric()
         || matches!(c, '-' | '_' | '.')
         || is_latin

@@ -216,7 +216,8 @@ fn the_given_prefixes_are_used_and_none_is_made_up() {
     let title = Term::Iri("http://purl.org/dc/elements/1.1/title".into());
     let triples =
         [[yso("yso/p570"), label, yso("yso-meta/A")], [yso("yso/p570"), title, yso("yso/a/b.")]];
-    let turtle = "@prefix skos: <http://www.w3.org/2004/02/skos/core#> .\n@prefix yso: <http://www.yso.fi/onto/yso/> .\n\n\
+    let turtle = "@prefix skos: <http://www.w3.org/2004/02/skos/core#> .\n\
+        @prefix yso: <http://www.yso.fi/onto/yso/> .\n\n\
         yso:p570 skos:prefLabel <http://www.yso.fi/onto/yso-meta/A> ;\n\
         \t<http://purl.org/dc/elements/1.1/title> <http://www.yso.fi/onto/yso/a/b.> .\n";
     assert_eq!(written(Format::Turtle, &triples), turtle);

@@ -34,7 +34,12 @@ impl<W: Write> Write for Escaping<W> {
 
 /// XML 1.0 has no way to write most control characters.
 pub(super) fn check_xml(term: &Term) -> Result<(), WriteError> {
-    let is_forbidden = |c: &char| matches!(c, '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}');
+    let is_forbidden = |c: &char| {
+        matches!(
+            c,
+            '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}'
+        )
+    };
     let check = |what: &str, text: &str| match text.chars().find(is_forbidden) {
         Some(c) => Err(WriteError::Row(format!(
             "{what} has the character U+{:04X}, which XML does not allow",

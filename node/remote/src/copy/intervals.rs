@@ -112,7 +112,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn only_removed_keys_are_missing(gone in prop::collection::vec((0u8..=255, prop::option::of(0u8..=255)), 0..8)) {
+        fn only_removed_keys_are_missing(
+            gone in prop::collection::vec((0u8..=255, prop::option::of(0u8..=255)), 0..8),
+        ) {
             let mut intervals = Intervals::all();
             let mut left: Vec<u8> = (1..=255).collect();
             for (from, to) in gone {
@@ -128,7 +130,8 @@ mod tests {
                 }
                 let window = interval(50, Some(200));
                 let within = Intervals(intervals.within(&window));
-                let wanted: Vec<u8> = left.iter().copied().filter(|byte| (50..200).contains(byte)).collect();
+                let wanted: Vec<u8> =
+                    left.iter().copied().filter(|byte| (50..200).contains(byte)).collect();
                 prop_assert_eq!(members(&within), wanted);
             }
         }

@@ -114,7 +114,11 @@ impl RemoteLog {
             tokio::select! { biased;
                 () = until(&mut reports, true) => was_in_contact = true,
                 other = finding => {
-                    tracing::info!("log node {} is silent or cut off from the majority: using {}", node.node, other.node);
+                    tracing::info!(
+                        "log node {} is silent or cut off from the majority: using {}",
+                        node.node,
+                        other.node
+                    );
                     self.eject(&node.node);
                     return other;
                 }

@@ -246,7 +246,10 @@ impl Reader {
                 }
                 first = first_from_ahead, if request.read.follow => match first {
                     Ok(first) => {
-                        tracing::info!("log node {} has stalled: reading the log from another one", open.node.node);
+                        tracing::info!(
+                            "log node {} has stalled: reading the log from another one",
+                            open.node.node
+                        );
                         self.open = self.ahead.take();
                         Some(first)
                     }

@@ -132,7 +132,13 @@ fn located(graph: &ShapesGraph, node: &Term) -> String {
 }
 
 fn has_unconnected_query(shape: &Shape) -> bool {
-    let in_target = |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
+    let in_target = |target: &ShapeTarget| {
+        matches!(
+            target,
+            ShapeTarget::Query(query)
+                if !query.reach.unconnected.is_empty()
+        )
+    };
     let in_test =
         |test: &Test| matches!(test, Test::Sparql(query) if !query.reach.unconnected.is_empty());
     shape.targets.iter().any(in_target)

@@ -61,7 +61,8 @@ impl<'t> Parser<'t> {
     }
 
     fn prefix(&mut self) -> Read {
-        let advice = "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>";
+        let advice = "a prefix is declared with a colon, and an IRI in angle brackets: \
+            PREFIX ex: <http://example.org/>";
         let (Kind::Name, Some((name, ""))) = (self.next.kind, self.next.text.split_once(':'))
         else {
             return Err(self.wrong(advice));

@@ -61,19 +61,23 @@ fn prefixes_and_iris() {
             ),
             (
                 "ASK { ?s «skso:notation» ?n }",
-                "the prefix `skso:` is not declared: did you mean `skos:`? It needs PREFIX skos: <http://www.w3.org/2004/02/skos/core#>",
+                "the prefix `skso:` is not declared: did you mean `skos:`? It needs \
+                 PREFIX skos: <http://www.w3.org/2004/02/skos/core#>",
             ),
             (
                 "ASK { ?s «company:name» ?n }",
-                "the prefix `company:` is not declared: add its IRI at the beginning, as in PREFIX company: <http://example.org/>",
+                "the prefix `company:` is not declared: add its IRI at the beginning, as in \
+                 PREFIX company: <http://example.org/>",
             ),
             (
                 "ASK { «:s» ?p ?o }",
-                "the prefix `:` is not declared: add its IRI at the beginning, as in PREFIX : <http://example.org/>",
+                "the prefix `:` is not declared: add its IRI at the beginning, as in \
+                 PREFIX : <http://example.org/>",
             ),
             (
                 "ASK { «<people/ada>» ?p ?o }",
-                "the IRI <people/ada> is relative: write it in full, or begin with a base: BASE <http://example.org/>",
+                "the IRI <people/ada> is relative: write it in full, or begin with a base: \
+                 BASE <http://example.org/>",
             ),
             ("ASK { ?s «<http://example.org/p» ?o }", "the `>` of this IRI is missing"),
             (
@@ -87,11 +91,13 @@ fn prefixes_and_iris() {
             ),
             (
                 "PREFIX «ex» <http://example.org/> ASK {}",
-                "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>",
+                "a prefix is declared with a colon, and an IRI in angle brackets: \
+                 PREFIX ex: <http://example.org/>",
             ),
             (
                 "PREFIX «ex:http:»//example.org/ ASK {}",
-                "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>",
+                "a prefix is declared with a colon, and an IRI in angle brackets: \
+                 PREFIX ex: <http://example.org/>",
             ),
             (
                 "«@prefix» ex: <http://example.org/> . ASK {}",
@@ -472,15 +478,25 @@ fn places_are_exact_in_files_of_any_kind() {
 const VALID: &[&str] = &[
     "# nothing",
     "SELECT*{?s<urn:p>?o.}",
-    "PREFIX : <urn:x:> SELECT DISTINCT ?a (?b + 1 AS ?c) FROM <urn:g> FROM NAMED :h WHERE { ?a :p ?b } ORDER BY DESC(?a) ?b LIMIT 1",
-    "PREFIX : <urn:x:> SELECT ?a { ?a ^:p/(:q|!:r)*/a?/!(^:s|:t)+ ?b ; :u 1 , -2 , 'x'@en , 'y'^^:z ; . [] :p () . [ :p :q ] }",
-    "SELECT (COUNT(DISTINCT *) AS ?n) (GROUP_CONCAT(?s; SEPARATOR=', ') AS ?t) { ?s ?p ?o } HAVING(?n > 1) (SUM(?o) > 2)",
-    "SELECT ?y (MAX(?o) AS ?m) { ?s ?p ?o } GROUP BY (YEAR(?o) AS ?y) STR(?s) OFFSET 1 LIMIT 2 VALUES ?y { 2001 UNDEF }",
-    "SELECT * { { ?a ?b ?c } UNION { ?d ?e ?f } . OPTIONAL { ?a ?b ?g FILTER(?g<?c && ?c>1 || ?g<<urn:a> || ?g<'http://a') } MINUS { ?a a ?h } }",
-    "SELECT * { ?a ?b ?c FILTER NOT EXISTS { ?a ?b 2 } FILTER(?c IN (1, 2) && ?a NOT IN (<urn:a>)) BIND(IF(BOUND(?c), 1, 2) AS ?i) }",
-    "SELECT * { GRAPH ?g { ?s ?p ?o } VALUES (?x ?y) { (1 2) (UNDEF <urn:a>) } { SELECT ?s (1 AS ?one) { ?s ?p ?o } LIMIT 3 } }",
-    "SELECT * { ?s ?p <<( <urn:a> a <<( <urn:b> a 1 )>> )>> . << <urn:a> a 1 ~ ?r >> ?q ?t . <urn:a> a 1 ~ <urn:r> {| ?x ?y |} }",
-    "SELECT (SUBJECT(<<( <urn:a> <urn:b> 1 )>>) AS ?x) (REPLACE('a', 'b', 'c') AS ?y) (<urn:f>(1, 2) AS ?z) {}",
+    "PREFIX : <urn:x:> SELECT DISTINCT ?a (?b + 1 AS ?c) FROM <urn:g> FROM NAMED :h \
+     WHERE { ?a :p ?b } ORDER BY DESC(?a) ?b LIMIT 1",
+    "PREFIX : <urn:x:> SELECT ?a { ?a ^:p/(:q|!:r)*/a?/!(^:s|:t)+ ?b ; \
+     :u 1 , -2 , 'x'@en , 'y'^^:z ; . [] :p () . [ :p :q ] }",
+    "SELECT (COUNT(DISTINCT *) AS ?n) (GROUP_CONCAT(?s; SEPARATOR=', ') AS ?t) { ?s ?p ?o } \
+     HAVING(?n > 1) (SUM(?o) > 2)",
+    "SELECT ?y (MAX(?o) AS ?m) { ?s ?p ?o } GROUP BY (YEAR(?o) AS ?y) STR(?s) OFFSET 1 LIMIT 2 \
+     VALUES ?y { 2001 UNDEF }",
+    "SELECT * { { ?a ?b ?c } UNION { ?d ?e ?f } . \
+     OPTIONAL { ?a ?b ?g FILTER(?g<?c && ?c>1 || ?g<<urn:a> || ?g<'http://a') } \
+     MINUS { ?a a ?h } }",
+    "SELECT * { ?a ?b ?c FILTER NOT EXISTS { ?a ?b 2 } FILTER(?c IN (1, 2) && ?a NOT IN (<urn:a>)) \
+     BIND(IF(BOUND(?c), 1, 2) AS ?i) }",
+    "SELECT * { GRAPH ?g { ?s ?p ?o } VALUES (?x ?y) { (1 2) (UNDEF <urn:a>) } \
+     { SELECT ?s (1 AS ?one) { ?s ?p ?o } LIMIT 3 } }",
+    "SELECT * { ?s ?p <<( <urn:a> a <<( <urn:b> a 1 )>> )>> . << <urn:a> a 1 ~ ?r >> ?q ?t . \
+     <urn:a> a 1 ~ <urn:r> {| ?x ?y |} }",
+    "SELECT (SUBJECT(<<( <urn:a> <urn:b> 1 )>>) AS ?x) (REPLACE('a', 'b', 'c') AS ?y) \
+     (<urn:f>(1, 2) AS ?z) {}",
     "CONSTRUCT { ?s ?p [ <urn:a> ?o ] } WHERE { ?s ?p ?o } ORDER BY ?s",
     "CONSTRUCT WHERE { ?s ?p ?o . _:b ?p ?o }",
     "DESCRIBE <urn:a> ?b { ?b ?p ?o }",
@@ -489,12 +505,17 @@ const VALID: &[&str] = &[
     "SELECT ?b (COUNT(*) AS ?n) { ?a ?p ?o } GROUP BY (?a AS ?b) HAVING (?n > 1)",
     "ASK { <<( [] a <<( <<( ?a ?b ?c )>> a [] )>> )>> ?p << <<( ?a ?b ?c )>> a [] ~ [] >> }",
     "ASK { _:a ?p ?o FILTER EXISTS { ?s ?p ?o } _:a ?q ?r } GROUP BY ?p HAVING (COUNT(*) > 1)",
-    "VERSION '1.2' PREFIX:<urn:x:> SELECTDISTINCT?a{?a:p+1,-.5e1;:q+ 1FILTER(!!?a-1)}ORDERBY?a LIMIT99999999999999999999999",
+    "VERSION '1.2' PREFIX:<urn:x:> SELECTDISTINCT?a{?a:p+1,-.5e1;:q+ 1FILTER(!!?a-1)}ORDERBY?a \
+     LIMIT99999999999999999999999",
     "BASE <http://example.org/> PREFIX : <#> ASK WHERE { <a> :b <../c> } # the end",
-    "INSERT DATA { <urn:a> <urn:b> 1 , true . GRAPH <urn:g> { <urn:a> <urn:b> _:x } . _:x a 'y' } ;",
-    "DELETE DATA { <urn:a> <urn:b> 1 } ; DELETE WHERE { ?s ?p 1 GRAPH ?g { ?s ?p 2 } } ; CLEAR SILENT NAMED",
-    "WITH <urn:g> DELETE { ?s ?p ?o } INSERT { ?s ?p [] } USING <urn:h> USING NAMED <urn:i> WHERE { ?s ?p ?o }",
-    "LOAD SILENT <urn:f> INTO GRAPH <urn:g> ; CREATE GRAPH <urn:g> ; ADD <urn:g> TO DEFAULT ; MOVE DEFAULT TO GRAPH <urn:g>",
+    "INSERT DATA { <urn:a> <urn:b> 1 , true . GRAPH <urn:g> { <urn:a> <urn:b> _:x } . \
+     _:x a 'y' } ;",
+    "DELETE DATA { <urn:a> <urn:b> 1 } ; DELETE WHERE { ?s ?p 1 GRAPH ?g { ?s ?p 2 } } ; \
+     CLEAR SILENT NAMED",
+    "WITH <urn:g> DELETE { ?s ?p ?o } INSERT { ?s ?p [] } USING <urn:h> USING NAMED <urn:i> \
+     WHERE { ?s ?p ?o }",
+    "LOAD SILENT <urn:f> INTO GRAPH <urn:g> ; CREATE GRAPH <urn:g> ; ADD <urn:g> TO DEFAULT ; \
+     MOVE DEFAULT TO GRAPH <urn:g>",
 ];
 
 fn is_update(text: &str) -> bool {
@@ -581,12 +602,18 @@ const PIECES: [&str; 40] = [
 proptest! {
     /// Any text can be read without a panic, and a mistake lies within it.
     #[test]
-    fn any_text_can_be_read(pieces in prop::collection::vec(prop::sample::select(&PIECES[..]), 0..40)) {
+    fn any_text_can_be_read(
+        pieces in prop::collection::vec(prop::sample::select(&PIECES[..]), 0..40),
+    ) {
         let text = pieces.concat();
         for request in [Request::Query, Request::Update] {
             if let Err(error) = parse(&text, request) {
                 let lines = text.matches('\n').count() + 1;
-                prop_assert!(matches!(error, Error::Syntax { line, .. } if line <= lines), "{}", error);
+                prop_assert!(
+                    matches!(error, Error::Syntax { line, .. } if line <= lines),
+                    "{}",
+                    error
+                );
             }
         }
     }

@@ -214,7 +214,13 @@ fn normal_list(mut items: Vec<Tree>) -> Tree {
         return Tree::List([Tree::Atom(own)].into_iter().chain(parts).collect());
     }
     // Templates, and the variables of `SELECT *`.
-    let is_triple = |item: &Tree| matches!(item, Tree::List(inner) if matches!(&*head(inner), "triple" | "graph"));
+    let is_triple = |item: &Tree| {
+        matches!(
+            item,
+            Tree::List(inner)
+                if matches!(&*head(inner), "triple" | "graph")
+        )
+    };
     match &mut items[..] {
         [_, Tree::List(variables), _] if own == "project" => variables.sort(),
         all if all.iter().all(is_triple) => all.sort(),

@@ -125,7 +125,11 @@ fn a_client_of_graphdb_signs_in_and_manages_repositories() {
         r#"Ann's \ "wines""#
     );
 
-    let bean = json!({ "id": "wines", "type": "graphdb", "params": { "ruleset": { "name": "ruleset", "value": "empty" } } });
+    let bean = json!({
+        "id": "wines",
+        "type": "graphdb",
+        "params": { "ruleset": { "name": "ruleset", "value": "empty" } },
+    });
     send(Method::PUT, "/rest/repositories/wines")
         .header("content-type", "application/json")
         .body(bean.to_string())

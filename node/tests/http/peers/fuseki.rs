@@ -135,7 +135,8 @@ fn listed_requests_get_the_answers_of_fuseki() {
             "POST",
             "",
             UPDATE,
-            "CREATE GRAPH <urn:ex:g> ; COPY SILENT <urn:typo> TO <urn:ex:g> ; DROP GRAPH <urn:typo>",
+            "CREATE GRAPH <urn:ex:g> ; COPY SILENT <urn:typo> TO <urn:ex:g> ; \
+             DROP GRAPH <urn:typo>",
             "",
         ],
         [

@@ -203,8 +203,12 @@ fn fuseki_takes_lenient_requests() {
     latin_1("/db/default/update").expect(200);
 
     let select = format!("query={}", encoded("SELECT ?s ?o { ?s ?p ?o } ORDER BY ?s"));
-    let table = "--------------------\n| s       | o      |\n====================\n| <urn:a> | 1      \
-         |\n| <urn:b> | \"café\" |\n--------------------\n";
+    let table = "--------------------\n\
+        | s       | o      |\n\
+        ====================\n\
+        | <urn:a> | 1      |\n\
+        | <urn:b> | \"café\" |\n\
+        --------------------\n";
     assert_eq!(
         beam.request(Method::POST, &format!("{FUSEKI}?{select}&output=text&timeout=10,60"))
             .expect(200)

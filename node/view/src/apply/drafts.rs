@@ -98,7 +98,10 @@ impl Applier {
             Ok(true) => self.drafts.0.push(Drafted { owner, last_part: index, preparation }),
             Err(error) if !error.is_disk_full() => return Err(error),
             Err(error) => {
-                tracing::warn!(%error, "no room for a draft: the transaction is applied after its commit")
+                tracing::warn!(
+                    %error,
+                    "no room for a draft: the transaction is applied after its commit"
+                )
             }
             Ok(false) => {}
         }

@@ -144,7 +144,9 @@ pub async fn follow(
         tokio::select! {
             biased;
             why = status.failed() => break ViewError::Reported(why),
-            (applier, outcome) = async { busy.as_mut().expect("guarded").await }, if busy.is_some() => {
+            (applier, outcome) = async { busy.as_mut().expect("guarded").await },
+                if busy.is_some() =>
+            {
                 busy = None;
                 status.set_applied(outcome?);
                 if is_checkpointing && applier.can_checkpoint() {
@@ -191,7 +193,10 @@ pub async fn follow(
                 tick_at = env.now() + PERSIST_EVERY;
                 unsaved_ticks += 1;
                 let is_due = unsaved_ticks >= store.saving_effort().min(UNSAVED_TICKS_MAX);
-                if saving.is_none() && is_due && (store.has_unsaved() || status.reply().durable < store.durable()) {
+                if saving.is_none()
+                    && is_due
+                    && (store.has_unsaved() || status.reply().durable < store.durable())
+                {
                     unsaved_ticks = 0;
                     saving = Some(Box::pin(save(env.clone(), store.clone(), status.clone())));
                 }

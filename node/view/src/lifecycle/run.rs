@@ -175,7 +175,14 @@ impl Lifecycle {
             biased;
             why = self.status.failed() => return Err(ViewError::Reported(why)),
             recovered = self.until_recovered(&store) => recovered.map(|()| None)?,
-            found = wait_for_source(&self.env, cluster, &self.status, from, RebuildCause::LogTruncated, &reason) => Some(found),
+            found = wait_for_source(
+                &self.env,
+                cluster,
+                &self.status,
+                from,
+                RebuildCause::LogTruncated,
+                &reason,
+            ) => Some(found),
         };
         match found {
             None => self.realign(store, why).await,

@@ -74,7 +74,9 @@ impl ViewService {
             tokio::select! {
                 biased;
                 written = &mut writing => break written,
-                () = self.env.sleep(REPORT_EVERY) => call.reply(&CutChunk::Working(blocks.load(Relaxed))).await?,
+                () = self.env.sleep(REPORT_EVERY) => {
+                    call.reply(&CutChunk::Working(blocks.load(Relaxed))).await?
+                }
             }
         };
         match written {

@@ -299,7 +299,9 @@ impl ViewService {
             tokio::select! {
                 biased;
                 outcome = &mut step => return Ok(outcome),
-                () = self.env.sleep(HEARTBEAT_IN_A_STEP) => call.reply(&C::Reply::heartbeat()).await?,
+                () = self.env.sleep(HEARTBEAT_IN_A_STEP) => {
+                    call.reply(&C::Reply::heartbeat()).await?
+                }
             }
         }
     }

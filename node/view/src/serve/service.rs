@@ -144,10 +144,12 @@ impl ViewService {
     ) -> Result<T, E> {
         tokio::select! {
             biased;
-            () = self.closed.wait_for(|closed| closed.then_some(())) => Err(match self.status.damage() {
-                Some(why) => Refusal::of_stopped_view(why).into(),
-                None => Refusal::Closed.into(),
-            }),
+            () = self.closed.wait_for(|closed| closed.then_some(())) => {
+                Err(match self.status.damage() {
+                    Some(why) => Refusal::of_stopped_view(why).into(),
+                    None => Refusal::Closed.into(),
+                })
+            }
             outcome = answering => outcome,
         }
     }

@@ -419,7 +419,13 @@ impl Model {
 
     /// The index of the genesis.
     pub fn genesis_at(&self) -> Option<u64> {
-        let begins = |entry: &Entry| matches!(entry, Entry::Data { body, .. } if matches!(Command::decode(body), Ok(Command::Genesis(_))));
+        let begins = |entry: &Entry| {
+            matches!(
+                entry,
+                Entry::Data { body, .. }
+                    if matches!(Command::decode(body), Ok(Command::Genesis(_)))
+            )
+        };
         self.entries.iter().position(begins).map(|i| i as u64 + 1)
     }
 }

@@ -148,8 +148,8 @@ pub enum JudgeError {
     Storage(#[from] StorageError),
     /// An older program may commit it, so rejecting it could make replicas differ.
     #[error(
-        "it commits a transaction with a part of more than {} MiB, which no client of Beam writes. Command format \
-         {LIMITS_FORMAT} rejects such entries",
+        "it commits a transaction with a part of more than {} MiB, which no client of Beam writes. \
+         Command format {LIMITS_FORMAT} rejects such entries",
         super::parts::joined_bytes_max(BULK_FORMAT) >> 20
     )]
     PartTooLarge,

@@ -65,8 +65,15 @@ impl Operator {
     pub async fn health(&self, site: &Site) -> Result<Health> {
         let client = &self.client;
         let backups = async { Ok(client.backup_details().await) };
-        let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(biased;
-            client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), client.vitals(), backups
+        let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(
+            biased;
+            client.status(),
+            client.api_load(),
+            client.health(),
+            client.quarantined(),
+            client.metrics(),
+            client.vitals(),
+            backups
         )?;
         let repairs = client.repairs().await.unwrap_or_default();
         let reports =

@@ -169,7 +169,11 @@ async fn rebuild_log(site: &Site, machine: &Rc<Machine>) -> Result<()> {
 
 /// This warning has its remedy in its own text.
 pub fn is_about_timers(finding: &Finding) -> bool {
-    matches!(&finding.cause, Cause::LogNodeWarning { warning, .. } if warning.contains("Restart this node"))
+    matches!(
+        &finding.cause,
+        Cause::LogNodeWarning { warning, .. }
+            if warning.contains("Restart this node")
+    )
 }
 
 async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {

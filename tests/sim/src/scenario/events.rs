@@ -9,8 +9,17 @@ use std::time::Duration;
 const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
-    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
-     datacenters: $($move:ident),+; drills: $($drill:ident),+; alone: $($alone:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
+    (
+        faults: $($fault:ident),+;
+        operations: $($operation:ident),+;
+        backups: $($backup:ident),+;
+        topology: $($change:ident),+;
+        datacenters: $($move:ident),+;
+        drills: $($drill:ident),+;
+        alone: $($alone:ident),+;
+        databases: $($database:ident),+;
+        shared_bucket: $($shared:ident),+;
+    ) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`],
         /// [`crate::drills`] and [`crate::shared_bucket`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -37,8 +46,15 @@ macro_rules! kinds {
             /// One of these makes a scenario one of several clusters.
             pub const OF_SHARED_BUCKET: &[Kind] = &[$(Kind::$shared),+];
             pub const ALL: &[Kind] = &[
-                $(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move,)+
-                $(Kind::$drill,)+ $(Kind::$alone,)+ $(Kind::$database,)+ $(Kind::$shared,)+
+                $(Kind::$fault,)+
+                $(Kind::$operation,)+
+                $(Kind::$backup,)+
+                $(Kind::$change,)+
+                $(Kind::$move,)+
+                $(Kind::$drill,)+
+                $(Kind::$alone,)+
+                $(Kind::$database,)+
+                $(Kind::$shared,)+
             ];
         }
     };
@@ -46,13 +62,16 @@ macro_rules! kinds {
 
 kinds! {
     faults:
-        Restart, Kill, PowerCut, PowerCutAfterKill, DatacenterPowerCut, Blackout, Pause, SlowNode, ClockJump,
+        Restart, Kill, PowerCut, PowerCutAfterKill, DatacenterPowerCut, Blackout, Pause, SlowNode,
+        ClockJump,
         SlowDisk, HungDisk, FailingDisk, FullDisk, WipedDisk, BitRot, OlderDisk,
-        NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts, Duplicates, FullQueues,
-        DnsFailure, DnsLies, LargePacketsLost, NoDescriptors, ClockOffset, ClockDrifts, ClockStops, LocalReadsSwitched;
+        NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts,
+        Duplicates, FullQueues,
+        DnsFailure, DnsLies, LargePacketsLost, NoDescriptors, ClockOffset, ClockDrifts, ClockStops,
+        LocalReadsSwitched;
     operations:
-        Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade, RenewCertificates,
-        LostMajority, LostLogDisks, Restore;
+        Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade,
+        RenewCertificates, LostMajority, LostLogDisks, Restore;
     backups:
         Follow, BucketFault, KillWriter, Prune, Drill, Standby, RestoreFromBucket;
     topology:
@@ -66,8 +85,8 @@ kinds! {
     databases:
         RecreateDatabase, UndoDrop, CopyDatabase;
     shared_bucket:
-        FailOver, RestoreBeside, RestoreCopy, RestoreInPlace, CloneDisks, PutDisksBack, RecoverWithBackup, TakeOver,
-        BackUpOnce, PauseWriter;
+        FailOver, RestoreBeside, RestoreCopy, RestoreInPlace, CloneDisks, PutDisksBack,
+        RecoverWithBackup, TakeOver, BackUpOnce, PauseWriter;
 }
 
 impl Kind {

@@ -223,7 +223,9 @@ impl Machine {
             () = self.until(|| self.must_stop.get()) => site.recorder.note(&self.name, "stops"),
             ending = node.ended() => match ending {
                 Ending::Restart(why) => site.recorder.note(&self.name, format!("restarts {why}")),
-                Ending::Failed(why) => site.recorder.violate(Checker::Panic, format!("{} has failed: {why}", self.name)),
+                Ending::Failed(why) => site
+                    .recorder
+                    .violate(Checker::Panic, format!("{} has failed: {why}", self.name)),
             },
         }
         if site.env.timeout(STOP_WITHIN, node.close()).await.is_err() {

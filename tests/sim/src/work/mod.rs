@@ -193,7 +193,10 @@ impl<'a> Worker<'a> {
             if self.joins_rushes && env.now() < rush_ends_at.get() {
                 return env.sleep(self.chance.ms(20..=400)).await;
             }
-            tokio::select! { biased; () = woken.notified() => {}, () = env.sleep_until(until) => {} }
+            tokio::select! { biased;
+                () = woken.notified() => {},
+                () = env.sleep_until(until) => {}
+            }
         }
     }
 

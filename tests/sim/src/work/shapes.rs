@@ -21,7 +21,11 @@ pub async fn run(site: &Site) {
         .clients
         .iter()
         .map(|(datacenter, client)| claim(worker(format!("claim@{datacenter}"), client, pause)));
-    tokio::join!(biased; join_all(claims), change_shapes(worker("shapes".into(), &site.operator.client, 3 * pause)));
+    tokio::join!(
+        biased;
+        join_all(claims),
+        change_shapes(worker("shapes".into(), &site.operator.client, 3 * pause))
+    );
 }
 
 /// Blind writes, which are acknowledged before their verdicts while there are no shapes.

@@ -31,7 +31,9 @@ macro_rules! stories {
             };
             with_large_stack(move || {
                 SimWorld::run(35, |world| async move {
-                    let mut site = Box::pin(stories::$story(Setup { world, is_expected, adjust: |_| {} })).await?;
+                    let mut site =
+                        Box::pin(stories::$story(Setup { world, is_expected, adjust: |_| {} }))
+                            .await?;
                     Box::pin(operator::repair(&mut site)).await
                 })
             });
@@ -52,30 +54,46 @@ macro_rules! stories {
 stories! {
     a_datacenter_is_down: Cause::DatacenterDown { .. } => Some(Remedy::StartDatacenter(_)),
     two_datacenters_have_voters: Cause::SinglePointOfFailure { .. } => Some(Remedy::SpreadNodes),
-    learners_were_never_promoted: Cause::SinglePointOfFailure { .. } => Some(Remedy::AddMembers { .. }),
+    learners_were_never_promoted:
+        Cause::SinglePointOfFailure { .. } => Some(Remedy::AddMembers { .. }),
     log_nodes_return_after_a_recovery: Cause::LogNodeSuperseded { .. } => Some(Remedy::RecoverLog),
-    two_voters_are_down: Cause::NoLeader { .. } => Some(Remedy::StartLogNodes { has_quorum: false, .. }),
+    two_voters_are_down:
+        Cause::NoLeader { .. } => Some(Remedy::StartLogNodes { has_quorum: false, .. }),
     two_voters_lose_their_disks: Cause::NoLeader { .. } => Some(Remedy::RecoverLog),
-    an_older_disk_is_half_of_what_is_left: Cause::VoterLostDisk { has_older_disk: true, .. } => None,
+    an_older_disk_is_half_of_what_is_left:
+        Cause::VoterLostDisk { has_older_disk: true, .. } => None,
     the_voters_are_cut_from_one_another: Cause::NoLeader { .. } => Some(Remedy::AwaitElection),
     no_link_takes_large_packets: Cause::LeaderStalled { .. } => None,
-    a_log_disk_is_slow: Cause::Ailing { ailment: Ailment::SlowDisk { .. }, .. } => Some(Remedy::Treat { .. }),
-    a_log_disk_stalls: Cause::Ailing { ailment: Ailment::StallingDisk { .. }, .. } => Some(Remedy::Treat { .. }),
-    a_view_disk_hangs: Cause::Ailing { ailment: Ailment::UnsavedView(_), .. } => Some(Remedy::Treat { .. }),
-    a_view_disk_fills: Cause::Ailing { ailment: Ailment::NearlyFull { .. }, .. } => Some(Remedy::Treat { .. }),
-    a_link_loses_packets: Cause::Ailing { ailment: Ailment::LossyLink { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_log_disk_is_slow:
+        Cause::Ailing { ailment: Ailment::SlowDisk { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_log_disk_stalls:
+        Cause::Ailing { ailment: Ailment::StallingDisk { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_view_disk_hangs:
+        Cause::Ailing { ailment: Ailment::UnsavedView(_), .. } => Some(Remedy::Treat { .. }),
+    a_view_disk_fills:
+        Cause::Ailing { ailment: Ailment::NearlyFull { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_link_loses_packets:
+        Cause::Ailing { ailment: Ailment::LossyLink { .. }, .. } => Some(Remedy::Treat { .. }),
     a_voter_pauses: Cause::Ailing { ailment: Ailment::Pauses(_), .. } => Some(Remedy::Treat { .. }),
-    a_view_rots_twice: Cause::Ailing { ailment: Ailment::Rebuilds(_), .. } => Some(Remedy::Treat { .. }),
-    half_of_the_replicas_differ: Cause::Ailing { ailment: Ailment::ReplicasDiffer(_), .. } => Some(Remedy::Treat { .. }),
-    a_container_is_too_small: Cause::Ailing { ailment: Ailment::TooLittleMemory { .. }, .. } => Some(Remedy::Treat { .. }),
-    a_voter_is_down: Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
-    the_voter_of_a_replaced_datacenter_stays: Cause::LogNodeUnreachable { .. } => Some(Remedy::RemoveVoters(_)),
-    a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
+    a_view_rots_twice:
+        Cause::Ailing { ailment: Ailment::Rebuilds(_), .. } => Some(Remedy::Treat { .. }),
+    half_of_the_replicas_differ:
+        Cause::Ailing { ailment: Ailment::ReplicasDiffer(_), .. } => Some(Remedy::Treat { .. }),
+    a_container_is_too_small:
+        Cause::Ailing { ailment: Ailment::TooLittleMemory { .. }, .. } =>
+            Some(Remedy::Treat { .. }),
+    a_voter_is_down:
+        Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
+    the_voter_of_a_replaced_datacenter_stays:
+        Cause::LogNodeUnreachable { .. } => Some(Remedy::RemoveVoters(_)),
+    a_voter_loses_its_disk:
+        Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
     a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
     the_log_of_a_follower_rots:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: None, .. }),
-    the_logs_of_two_followers_rot: Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
+    the_logs_of_two_followers_rot:
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     the_log_of_the_leader_rots:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
     a_log_rots_while_a_voter_is_down:
@@ -95,31 +113,46 @@ stories! {
     a_view_is_down: Cause::ViewUnreachable { .. } => Some(Remedy::StartNodes(_)),
     a_view_does_not_advance: Cause::ViewStalled { .. } => Some(Remedy::CheckLogConnection(_)),
     a_view_lags_far: Cause::ViewLagging { .. } => Some(Remedy::CheckLogConnection(_)),
-    nodes_catch_up_slowly: Cause::ViewLagging { .. } | Cause::VoterLagging { .. } => Some(Remedy::AwaitNode(_)),
+    nodes_catch_up_slowly:
+        Cause::ViewLagging { .. } | Cause::VoterLagging { .. } => Some(Remedy::AwaitNode(_)),
     a_view_cannot_apply_an_entry:
-        Cause::ViewsStopped { problem: ViewProblem::CannotApply { .. }, .. } => Some(Remedy::PassEntry { .. }),
-    a_view_disk_is_full: Cause::ViewsStopped { problem: ViewProblem::DiskFull, .. } => Some(Remedy::RepairDisks(_)),
+        Cause::ViewsStopped { problem: ViewProblem::CannotApply { .. }, .. } =>
+            Some(Remedy::PassEntry { .. }),
+    a_view_disk_is_full:
+        Cause::ViewsStopped { problem: ViewProblem::DiskFull, .. } => Some(Remedy::RepairDisks(_)),
     a_view_disk_fails:
-        Cause::ViewsStopped { problem: ViewProblem::DiskFailed { .. }, .. } => Some(Remedy::RepairDisks(_)),
+        Cause::ViewsStopped { problem: ViewProblem::DiskFailed { .. }, .. } =>
+            Some(Remedy::RepairDisks(_)),
     views_return_to_a_new_log:
-        Cause::ViewsStopped { problem: ViewProblem::OtherLog { .. }, .. } => Some(Remedy::RecoverLog),
+        Cause::ViewsStopped { problem: ViewProblem::OtherLog { .. }, .. } =>
+            Some(Remedy::RecoverLog),
     a_view_returns_with_lost_entries:
-        Cause::ViewsStopped { problem: ViewProblem::Diverged { .. }, .. } => Some(Remedy::Replicas(Replicas::Wait(_))),
+        Cause::ViewsStopped { problem: ViewProblem::Diverged { .. }, .. } =>
+            Some(Remedy::Replicas(Replicas::Wait(_))),
     all_voters_lose_their_disks: Cause::NoLeader { quorum: None, .. } => Some(Remedy::RecoverLog),
     a_view_is_ejected: Cause::ViewEjected { .. } => Some(Remedy::CheckLoad(_)),
-    all_views_of_a_datacenter_are_down: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Start(_))),
+    all_views_of_a_datacenter_are_down:
+        Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Start(_))),
     a_view_bootstraps: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Wait(_))),
     a_datacenter_has_one_view: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Add(_))),
-    a_view_holds_too_little: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Repartition(_))),
-    all_views_lose_their_disks: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
+    a_view_holds_too_little:
+        Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Repartition(_))),
+    all_views_lose_their_disks:
+        Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
     all_views_are_being_restored: Cause::Restoring { .. } => None,
     the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
-    a_node_has_old_and_new_partitions: Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
-    a_topology_file_is_refused: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectTopology(_))),
-    a_setting_needs_a_restart: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RestartNodes(_))),
-    a_voter_has_a_wrong_port: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectAddress(_))),
-    the_authority_has_95_days_left: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RollAuthority)),
-    an_idle_admin_has_an_old_certificate: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RenewClient(_))),
+    a_node_has_old_and_new_partitions:
+        Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
+    a_topology_file_is_refused:
+        Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectTopology(_))),
+    a_setting_needs_a_restart:
+        Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RestartNodes(_))),
+    a_voter_has_a_wrong_port:
+        Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectAddress(_))),
+    the_authority_has_95_days_left:
+        Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RollAuthority)),
+    an_idle_admin_has_an_old_certificate:
+        Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RenewClient(_))),
     a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
     the_writer_of_a_backup_has_stopped: Cause::Backup { .. } => Some(Remedy::ResumeBackup(_)),
     a_backup_has_no_base_yet: Cause::Backup { .. } => Some(Remedy::AwaitBase),

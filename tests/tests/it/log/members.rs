@@ -485,7 +485,11 @@ fn a_new_member_of_a_truncated_log_knows_its_identity_as_soon_as_it_has_the_log(
         let has_log = || cluster.wait(|c| (c.info("log-ie-2")?.first == last).then_some(()));
         tokio::select! { biased;
             () = has_log() => {}
-            added = operator.change(&change, Some(Apply { seen: plan.at, force: true }), deadline) => {
+            added = operator.change(
+                &change,
+                Some(Apply { seen: plan.at, force: true }),
+                deadline,
+            ) => {
                 added.unwrap();
                 has_log().await;
             }

@@ -143,7 +143,11 @@ fn conflicts_refuse_a_revert_unless_they_are_skipped_or_forced() {
             let plan = client.plan_revert(&of(mistake, mistake, OnConflict::Refuse)).await?;
             assert_eq!(summary(&plan), (false, 2, 2, 1));
             ensure!(
-                matches!(&plan.listed[..], [(version, change)] if *version == later && change.inserted),
+                matches!(
+                    &plan.listed[..],
+                    [(version, change)]
+                        if *version == later && change.inserted
+                ),
                 "{plan:?}"
             );
             let revert = async |on_conflict| {

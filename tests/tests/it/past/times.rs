@@ -97,7 +97,11 @@ fn copied_views_know_the_seconds_of_truncated_entries() {
             ensure!(client.version_at(time.after(seconds(1))).await? == version);
             let oldest = listed(&client, Subset { graph: None, subject: Some(iri("s0")) }).await?;
             ensure!(
-                matches!(&oldest[..], [TransactionRecord { time, writer: None, .. }] if *time == Some(written[0].1)),
+                matches!(
+                    &oldest[..],
+                    [TransactionRecord { time, writer: None, .. }]
+                        if *time == Some(written[0].1)
+                ),
                 "{oldest:?}"
             );
             Ok(())

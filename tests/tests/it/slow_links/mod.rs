@@ -149,7 +149,9 @@ impl Site {
                 datacenters.iter().copied().for_each(begin_call);
                 Ok((done, slowest.take()))
             }
-            failed = futures::future::try_join_all(datacenters.iter().map(call)) => Err(failed.expect_err("the calls go on")),
+            failed = futures::future::try_join_all(datacenters.iter().map(call)) => {
+                Err(failed.expect_err("the calls go on"))
+            }
         }
     }
 }

@@ -138,7 +138,11 @@ async fn notice_of(
 
 /// Whether a notice counts one value, and has these words.
 fn names_one(notice: Option<&Notice>, words: &str) -> bool {
-    matches!(notice, Some(Notice::UnusableGeometries { count: 1, example }) if example.contains(words))
+    matches!(
+        notice,
+        Some(Notice::UnusableGeometries { count: 1, example })
+            if example.contains(words)
+    )
 }
 
 /// Checks that a query fails with these words, and returns the message.

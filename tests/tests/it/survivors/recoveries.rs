@@ -240,7 +240,11 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
             story.apply(&plan).await?;
             if !views_survive {
                 ensure!(
-                    matches!(plan.source, Source::Log { committed, .. } if committed < acknowledged.index),
+                    matches!(
+                        plan.source,
+                        Source::Log { committed, .. }
+                            if committed < acknowledged.index
+                    ),
                     "{plan}"
                 );
                 story.written.pop();

@@ -147,7 +147,9 @@ mod tests {
             let asking = tokio::time::timeout(std::time::Duration::from_secs(5), asking);
             tokio::select! { biased;
                 found = asking => assert_eq!(found, Ok(Ok(vec![address]))),
-                () = serve(&socket, "log.beam.test.", address, Some(dropped)) => unreachable!("the server goes on"),
+                () = serve(&socket, "log.beam.test.", address, Some(dropped)) => {
+                    unreachable!("the server goes on")
+                }
             }
         }
     }

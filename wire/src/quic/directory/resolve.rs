@@ -102,7 +102,12 @@ pub(super) fn nodes(
         let node = match node_of_host(&target, zone) {
             Some((node, at)) if at == *datacenter => node,
             _ => {
-                tracing::warn!(%role, %datacenter, target, "ignoring an SRV record: its target is not a node of this datacenter");
+                tracing::warn!(
+                    %role,
+                    %datacenter,
+                    target,
+                    "ignoring an SRV record: its target is not a node of this datacenter"
+                );
                 continue;
             }
         };

@@ -239,7 +239,8 @@ mod tests {
         let home = directory.path().to_str().unwrap();
         fs::create_dir(format!("{home}/.aws")).unwrap();
         let keys = "[default]\naws_access_key_id=a\naws_secret_access_key=b\n\n\
-                    [db]\r\naws_access_key_id = c\r\n; aws_access_key_id = old\r\naws_secret_access_key = d/+=\r\n";
+            [db]\r\naws_access_key_id = c\r\n; aws_access_key_id = old\r\n\
+            aws_secret_access_key = d/+=\r\n";
         fs::write(format!("{home}/.aws/credentials"), keys).unwrap();
         fs::write(
             format!("{home}/.aws/config"),

@@ -86,7 +86,13 @@ impl Follower<'_> {
             Limit::Delay(delay) => Goal::Time(self.now().before(delay)),
             Limit::Until(goal) => goal,
         };
-        let holds = |search: &Search| !matches!((goal, search.holds_until), (Goal::Time(time), Some(end)) if time >= end);
+        let holds = |search: &Search| {
+            !matches!(
+                (goal, search.holds_until),
+                (Goal::Time(time), Some(end))
+                    if time >= end
+            )
+        };
         let search = match self.search.take().filter(holds) {
             Some(search) => search,
             None => self.search_for(goal).await?,

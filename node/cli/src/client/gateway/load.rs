@@ -18,7 +18,9 @@ pub async fn run(
     tokio::select! { biased;
         () = interrupt => {
             let outcome = gateway.outcome_url(&key);
-            let why = format!("interrupted. All files are loaded or none: with your token, {outcome} says which");
+            let why = format!(
+                "interrupted. All files are loaded or none: with your token, {outcome} says which"
+            );
             Err(Interrupted(why).into())
         }
         loaded = send(gateway, job, key.clone()) => loaded,

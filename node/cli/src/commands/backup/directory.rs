@@ -39,21 +39,31 @@ pub fn backup(args: BackupArgs) -> Result<()> {
         let taken = back_up_database(&env, source, &args.directory, report).await;
         progress.finish_and_clear();
         let taken = taken?;
-        args.report.line(format_args!("{}: {}; added {}, {} ({:.1} s)",
+        args.report.line(format_args!(
+            "{}: {}; added {}, {} ({:.1} s)",
             args.directory.display(),
             so_far(&taken),
             count(taken.added.entries, "log entry"),
             HumanBytes(taken.added.bytes),
-            (env.now() - began).as_secs_f64()));
+            (env.now() - began).as_secs_f64()
+        ));
         if let Some(earlier) = &taken.earlier {
-            args.report.line(format_args!("The previous backup could not be extended. It is now in {}", earlier.display()));
+            args.report.line(format_args!(
+                "The previous backup could not be extended. It is now in {}",
+                earlier.display()
+            ));
         }
         if !taken.has_quorum {
-            args.report.line(format_args!("The log has no quorum. Saved version {}, the newest that the responding nodes hold; other nodes may have later ones",
-                check(&args.directory)?.2.end_version()));
+            args.report.line(format_args!(
+                "The log has no quorum. Saved version {}, the newest that the responding nodes \
+                 hold; other nodes may have later ones",
+                check(&args.directory)?.2.end_version()
+            ));
         }
         args.report.document(json!({
-            "added_entries": taken.added.entries, "added_bytes": taken.added.bytes, "has_quorum": taken.has_quorum,
+            "added_entries": taken.added.entries,
+            "added_bytes": taken.added.bytes,
+            "has_quorum": taken.has_quorum,
             "previous_backup": taken.earlier.as_ref().map(|earlier| earlier.display().to_string()),
             "restorable": restorable(&args.directory)?,
         }));
@@ -79,9 +89,12 @@ pub fn list(url: &str, report: Report) -> Result<()> {
 /// The versions of a backup, in the same form as those of a continuous one. It knows no times.
 fn restorable(directory: &Path) -> Result<Value> {
     let (_, whole, log) = check(directory)?;
-    Ok(
-        json!([{ "first": whole.at.to_string(), "last": log.end_version().to_string(), "from": null, "to": null }]),
-    )
+    Ok(json!([{
+        "first": whole.at.to_string(),
+        "last": log.end_version().to_string(),
+        "from": null,
+        "to": null,
+    }]))
 }
 
 fn spinner() -> ProgressBar {
@@ -161,13 +174,25 @@ pub fn verify_backup(mut args: VerifyArgs) -> Result<()> {
             args.report.line(format_args!("damaged: base/{}: {why}", piece.file));
         }
         for damage in &found.damage {
-            args.report.line(format_args!("damaged: log/{}, entries {} to {}: {}", damage.file, damage.first, damage.last, damage.why));
+            args.report.line(format_args!(
+                "damaged: log/{}, entries {} to {}: {}",
+                damage.file, damage.first, damage.last, damage.why
+            ));
         }
-        let of_base = pieces.iter().map(|(piece, why)| json!({ "file": format!("base/{}", piece.file), "why": why.to_string() }));
-        let damage = Vec::from_iter(of_base.chain(found.damage.iter().map(|damage| damage_document("log/", damage))));
+        let of_base = pieces.iter().map(|(piece, why)| {
+            json!({
+                "file": format!("base/{}", piece.file),
+                "why": why.to_string(),
+            })
+        });
+        let damage = Vec::from_iter(
+            of_base.chain(found.damage.iter().map(|damage| damage_document("log/", damage))),
+        );
         let restorable = if damage.is_empty() { restorable(&args.directory)? } else { Value::Null };
         args.report.document(json!({
-            "intact": damage.is_empty(), "objects": base.pieces.len() + log.chunks.len(), "damage": damage,
+            "intact": damage.is_empty(),
+            "objects": base.pieces.len() + log.chunks.len(),
+            "damage": damage,
             "restorable": restorable,
         }));
         if !pieces.is_empty() {
@@ -180,18 +205,24 @@ pub fn verify_backup(mut args: VerifyArgs) -> Result<()> {
         if let Some(first) = found.damage.first() {
             match LogIndex(first.first.0.saturating_sub(1)) {
                 to if to >= whole.at.index => {
-                    bail!("the database can be restored up to entry {to} only: start the nodes with --restore-from and --to {to}")
+                    bail!(
+                        "the database can be restored up to entry {to} only: start the nodes with \
+                         --restore-from and --to {to}"
+                    )
                 }
                 _ => bail!(
-                    "the database cannot be restored from this backup: the log is damaged before version {}",
+                    "the database cannot be restored from this backup: the log is damaged before \
+                     version {}",
                     whole.at
                 ),
             }
         }
-        args.report.line(format_args!("intact: {}. The database can be restored to any entry from {} to {}",
+        args.report.line(format_args!(
+            "intact: {}. The database can be restored to any entry from {} to {}",
             count((base.pieces.len() + log.chunks.len()) as u64, "file"),
             whole.at.index,
-            log.end()));
+            log.end()
+        ));
         Ok(())
     })
 }

@@ -39,7 +39,8 @@ pub async fn list(url: &str, args: &BucketArgs, report: Report) -> Result<()> {
         .iter()
         .map(|(base, fault)| json!({ "at": base.version.to_string(), "why": fault.to_string() }));
     report.document(json!({
-        "restorable": periods_document(&catalog.periods()), "incomplete_bases": Vec::from_iter(bases),
+        "restorable": periods_document(&catalog.periods()),
+        "incomplete_bases": Vec::from_iter(bases),
         "forks": Vec::from_iter(catalog.forks().iter().map(ToString::to_string)),
     }));
     if !incomplete.is_empty() && catalog.locate(&env, &bucket, Goal::Latest).await.is_err() {
@@ -74,8 +75,12 @@ pub async fn verify(target: &Path, args: &BucketArgs, report: Report) -> Result<
     }
     let is_intact = verified.damage.is_empty() && catalog.check_newest().is_ok();
     report.document(json!({
-        "intact": is_intact, "objects": verified.objects, "objects_of_other_keys": verified.of_other_keys,
-        "damage": Vec::from_iter(verified.damage.iter().map(|damage| json!({ "why": damage.to_string() }))),
+        "intact": is_intact,
+        "objects": verified.objects,
+        "objects_of_other_keys": verified.of_other_keys,
+        "damage": Vec::from_iter(
+            verified.damage.iter().map(|damage| json!({ "why": damage.to_string() })),
+        ),
         "restorable": is_intact.then(|| periods_document(&catalog.periods())),
     }));
     ensure!(
@@ -106,7 +111,10 @@ pub fn print_periods(periods: &[Restorable], report: Report) {
 pub fn periods_document(periods: &[Restorable]) -> Value {
     let document = |Restorable { epoch, first, last, from, to }: &Restorable| {
         json!({
-            "first": format!("{epoch}.{first}"), "last": format!("{epoch}.{last}"), "from": from.to_string(), "to": to.to_string(),
+            "first": format!("{epoch}.{first}"),
+            "last": format!("{epoch}.{last}"),
+            "from": from.to_string(),
+            "to": to.to_string(),
         })
     };
     periods.iter().map(document).collect()

@@ -116,7 +116,9 @@ async fn update(
     let periods = Catalog::load(env, bucket).await?.periods();
     print_periods(&periods, report);
     report.document(json!({
-        "added_entries": updated.entries, "added_bytes": updated.bytes, "restorable": periods_document(&periods),
+        "added_entries": updated.entries,
+        "added_bytes": updated.bytes,
+        "restorable": periods_document(&periods),
         "added_base": updated.base.map(|base| base.name.version.to_string()),
     }));
     Ok(())

@@ -156,7 +156,9 @@ async fn write(
     };
     let copied = tokio::select! { biased;
         copied = client.copy_facts(facts, args.target.as_str(), options) => copied,
-        () = waiting => Err(interrupted("interrupted; the target may be empty, or may have the whole copy")),
+        () = waiting => {
+            Err(interrupted("interrupted; the target may be empty, or may have the whole copy"))
+        }
     };
     bar.finish_and_clear();
     copied
@@ -188,7 +190,12 @@ fn print(Args { source, target, report, .. }: &Args, read: Version, copied: Copi
     }
     eprintln!("to undo this: {undo}");
     report.document(json!({
-        "source": source.as_str(), "at": read.to_string(), "target": target.as_str(), "created": is_new, "facts": facts,
-        "committed": version.to_string(), "undo": undo,
+        "source": source.as_str(),
+        "at": read.to_string(),
+        "target": target.as_str(),
+        "created": is_new,
+        "facts": facts,
+        "committed": version.to_string(),
+        "undo": undo,
     }));
 }

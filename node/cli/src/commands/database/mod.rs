@@ -117,10 +117,17 @@ async fn list(client: &Client, with_dropped: bool, report: Report) -> Result<()>
         |database: &Database| database.dropped.map(|dropped| before(at(dropped)).to_string());
 
     if report.is_json() {
-        let describe = |it: &Database| json!({ "name": it.name.as_str(), "created": created(it), "last_version": last(it) });
-        report.document(
-            json!({ "at": version.to_string(), "databases": Value::from_iter(databases.iter().map(describe)) }),
-        );
+        let describe = |it: &Database| {
+            json!({
+                "name": it.name.as_str(),
+                "created": created(it),
+                "last_version": last(it),
+            })
+        };
+        report.document(json!({
+            "at": version.to_string(),
+            "databases": Value::from_iter(databases.iter().map(describe)),
+        }));
         return Ok(());
     }
 

@@ -154,8 +154,12 @@ pub async fn run(client: &Client, mut job: Job, report: Report) -> Result<()> {
     }
     let is_equal = only_in_files + only_in_database == 0;
     report.document(json!({
-        "equal": is_equal, "at": version.to_string(), "facts": in_database, "only_in_files": only_in_files,
-        "only_in_database": only_in_database, "differences": listed,
+        "equal": is_equal,
+        "at": version.to_string(),
+        "facts": in_database,
+        "only_in_files": only_in_files,
+        "only_in_database": only_in_database,
+        "differences": listed,
     }));
     if is_equal {
         eprintln!(

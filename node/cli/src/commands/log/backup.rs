@@ -49,7 +49,10 @@ pub async fn backup(args: BackupArgs) -> Result<()> {
         HumanBytes((added.entry_bytes as f64 / seconds.max(0.001)) as u64)
     ));
     args.report.document(json!({
-        "last": added.last, "added_entries": added.entries, "added_bytes": added.bytes, "seconds": seconds,
+        "last": added.last,
+        "added_entries": added.entries,
+        "added_bytes": added.bytes,
+        "seconds": seconds,
     }));
     Ok(())
 }
@@ -73,8 +76,12 @@ pub async fn verify_backup(args: VerifyArgs) -> Result<()> {
         ));
     }
     args.report.document(json!({
-        "intact": found.damage.is_empty(), "cluster": found.manifest.cluster, "epoch": found.manifest.epoch(),
-        "first": found.manifest.first, "last": found.manifest.last(), "files": found.manifest.chunks.len(),
+        "intact": found.damage.is_empty(),
+        "cluster": found.manifest.cluster,
+        "epoch": found.manifest.epoch(),
+        "first": found.manifest.first,
+        "last": found.manifest.last(),
+        "files": found.manifest.chunks.len(),
         "damage": Vec::from_iter(found.damage.iter().map(|damage| damage_document("", damage))),
     }));
     if let Some(first) = found.damage.first() {
@@ -91,7 +98,12 @@ pub async fn verify_backup(args: VerifyArgs) -> Result<()> {
 
 /// A damaged file of the log, for programs. `directory` stands before its name.
 pub fn damage_document(directory: &str, damage: &Damage) -> Value {
-    json!({ "file": format!("{directory}{}", damage.file), "first": damage.first, "last": damage.last, "why": damage.why })
+    json!({
+        "file": format!("{directory}{}", damage.file),
+        "first": damage.first,
+        "last": damage.last,
+        "why": damage.why,
+    })
 }
 
 fn describe(manifest: &Manifest) -> String {
@@ -131,8 +143,10 @@ pub async fn restore_backup(args: RestoreArgs) -> Result<()> {
         made.epoch,
         args.node
     ));
-    args.report
-        .document(json!({ "node": args.node, "log": { "first": made.first, "last": made.kept, "epoch": made.epoch } }));
+    args.report.document(json!({
+        "node": args.node,
+        "log": { "first": made.first, "last": made.kept, "epoch": made.epoch },
+    }));
     Ok(())
 }
 

@@ -211,7 +211,9 @@ fn document(plan: &Plan, done: Option<Version>) -> serde_json::Value {
     let members = |members: &[Member]| {
         let member = |m: &Member| {
             json!({
-                "node": m.node.as_str(), "datacenter": m.datacenter.as_str(), "raft_id": format!("{:x}", m.raft_id),
+                "node": m.node.as_str(),
+                "datacenter": m.datacenter.as_str(),
+                "raft_id": format!("{:x}", m.raft_id),
                 "voter": m.voter,
             })
         };

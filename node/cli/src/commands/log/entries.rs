@@ -67,7 +67,12 @@ fn document(index: LogIndex, entry: &log::Entry) -> Value {
     let (time, writer) = stamp.unzip();
     let database = Envelope::is_on(body).then(|| Envelope::of(body).database().to_string());
     json!({
-        "version": 1, "index": index, "entry": describe(body), "time": time, "writer": writer, "database_id": database,
+        "version": 1,
+        "index": index,
+        "entry": describe(body),
+        "time": time,
+        "writer": writer,
+        "database_id": database,
         "origin": format!("{}:{:x}:{}", origin.node, origin.boot, origin.sequence),
     })
 }

@@ -69,7 +69,12 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
             let nodes = documents.collect::<Vec<_>>();
             let truncation = truncation.map(|(truncation, options)| truncation.document(&options));
             // `kept_for` is the name of the first release.
-            let document = json!({ "version": 1, "nodes": nodes, "retention": truncation, "kept_for": retention });
+            let document = json!({
+                "version": 1,
+                "nodes": nodes,
+                "retention": truncation,
+                "kept_for": retention,
+            });
             println!("{}", serde_json::to_string_pretty(&document)?);
         }
     }
@@ -143,7 +148,12 @@ fn document(node: &Name, info: &Result<LogInfoReply, CallError>) -> serde_json::
             "last": info.last.map(|i| i.0),
             "committed": info.committed.map(|i| i.0),
             "bytes": info.bytes,
-            "voters": info.members.iter().filter(|m| m.voter).map(|m| m.node.as_str()).collect::<Vec<_>>(),
+            "voters": info
+                .members
+                .iter()
+                .filter(|m| m.voter)
+                .map(|m| m.node.as_str())
+                .collect::<Vec<_>>(),
         }),
     }
 }

@@ -99,9 +99,15 @@ fn document(plan: &Plan, is_applied: bool) -> Value {
         Source::Begun => json!({ "kind": "begun" }),
     };
     json!({
-        "token": format!("{:016x}", plan.token), "applied": is_applied, "epoch": plan.epoch, "founder": plan.founder,
-        "source": source, "joining": Vec::from_iter(plan.joining.iter().map(|joining| &joining.node)),
-        "unreachable": Vec::from_iter(plan.unreachable.iter().map(|(node, why)| json!({ "node": node, "why": why }))),
+        "token": format!("{:016x}", plan.token),
+        "applied": is_applied,
+        "epoch": plan.epoch,
+        "founder": plan.founder,
+        "source": source,
+        "joining": Vec::from_iter(plan.joining.iter().map(|joining| &joining.node)),
+        "unreachable": Vec::from_iter(
+            plan.unreachable.iter().map(|(node, why)| json!({ "node": node, "why": why })),
+        ),
         "warnings": Vec::from_iter(plan.warnings.iter().map(ToString::to_string)),
     })
 }

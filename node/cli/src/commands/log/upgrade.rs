@@ -45,9 +45,13 @@ pub async fn run(args: Args) -> Result<()> {
         Err(refused) => return Err(refuse(&refused, refused.can_be_forced())),
         Ok(()) => {}
     }
-    let nodes = found.reads.iter().map(
-        |(node, reads)| json!({ "node": node, "reads_up_to": reads.as_ref().ok(), "error": reads.as_ref().err() }),
-    );
+    let nodes = found.reads.iter().map(|(node, reads)| {
+        json!({
+            "node": node,
+            "reads_up_to": reads.as_ref().ok(),
+            "error": reads.as_ref().err(),
+        })
+    });
     let nodes = Vec::from_iter(nodes);
     if args.plan {
         args.report

@@ -87,7 +87,9 @@ fn at_prompt(runtime: &Runtime, session: &mut Session) -> Result<()> {
         for Input { what, .. } in inputs {
             let ended = runtime.block_on(async {
                 tokio::select! { biased;
-                    cancelled = tokio::signal::ctrl_c() => cancelled.context("cannot listen for Ctrl-C").map(|()| Flow::Cancelled),
+                    cancelled = tokio::signal::ctrl_c() => {
+                        cancelled.context("cannot listen for Ctrl-C").map(|()| Flow::Cancelled)
+                    }
                     ended = session.run(&what) => ended,
                 }
             });

@@ -27,7 +27,12 @@ pub struct Holder {
     #[arg(long, requires = "issuer", value_parser = NonEmptyStringValueParser::new())]
     audience: Option<String>,
     /// The claim that has the audience, for a provider that names only the client; by default aud
-    #[arg(long, requires = "issuer", value_name = "CLAIM", value_parser = ["aud", "azp", "client_id"])]
+    #[arg(
+        long,
+        requires = "issuer",
+        value_name = "CLAIM",
+        value_parser = ["aud", "azp", "client_id"]
+    )]
     audience_claim: Option<String>,
     /// Only JWTs with this value at a JSON pointer, alone or in a list, such as /groups=editors;
     /// may be repeated

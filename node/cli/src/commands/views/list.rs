@@ -126,10 +126,19 @@ fn document(reports: &[NodeReport], warnings: &[String]) -> serde_json::Value {
         let status = &view.status;
         let lag = newest.lag(status);
         json!({
-            "number": view.number, "state": format!("{:?}", status.state).to_lowercase(),
-            "partitions": describe(&status.serves), "serves": served(&status.serves), "applied": status.applied.0,
-            "committed": status.committed.0, "behind": lag, "lag": lag, "oldest": status.oldest.0,
-            "copied": view.copied, "facts": status.facts, "disk_bytes": view.disk_bytes, "calls": status.calls,
+            "number": view.number,
+            "state": format!("{:?}", status.state).to_lowercase(),
+            "partitions": describe(&status.serves),
+            "serves": served(&status.serves),
+            "applied": status.applied.0,
+            "committed": status.committed.0,
+            "behind": lag,
+            "lag": lag,
+            "oldest": status.oldest.0,
+            "copied": view.copied,
+            "facts": status.facts,
+            "disk_bytes": view.disk_bytes,
+            "calls": status.calls,
         })
     };
     let nodes = reports.iter().map(|node| match &node.views {
@@ -139,7 +148,11 @@ fn document(reports: &[NodeReport], warnings: &[String]) -> serde_json::Value {
             "topology": describe(&reply.topology), "free_bytes": reply.free_bytes,
             "spare": reply.topology.is_empty(),
         }),
-        Err(error) => json!({ "node": node.node.as_str(), "datacenter": node.datacenter.as_str(), "error": error }),
+        Err(error) => json!({
+            "node": node.node.as_str(),
+            "datacenter": node.datacenter.as_str(),
+            "error": error,
+        }),
     });
     json!({ "version": 1, "nodes": nodes.collect::<Vec<_>>(), "warnings": warnings })
 }

@@ -142,10 +142,15 @@ fn document(plan: &Plan, done: bool) -> serde_json::Value {
     // `has` and `takes_bytes` are the names of the first release.
     let target = |target: &WantedRanges| {
         json!({
-            "node": target.node.as_str(), "datacenter": target.datacenter.as_str(),
-            "partitions": describe(&target.serves), "topology": topology_lines(&target.serves),
-            "held": target.is_held, "has": target.is_held,
-            "needs_bytes": target.needs_bytes, "takes_bytes": target.needs_bytes, "free_bytes": target.free_bytes,
+            "node": target.node.as_str(),
+            "datacenter": target.datacenter.as_str(),
+            "partitions": describe(&target.serves),
+            "topology": topology_lines(&target.serves),
+            "held": target.is_held,
+            "has": target.is_held,
+            "needs_bytes": target.needs_bytes,
+            "takes_bytes": target.needs_bytes,
+            "free_bytes": target.free_bytes,
         })
     };
     json!({

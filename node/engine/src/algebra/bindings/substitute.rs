@@ -366,8 +366,11 @@ impl<'a> Substitution<'a> {
 
     fn expression(&self, expression: &mut Expression, row: &mut Row) -> Result<()> {
         self.meter.spend(NODE_STEPS)?;
-        if matches!(expression.as_call(), Some(("BOUND", [Expression::Variable(own)])) if self.bound.contains_key(own))
-        {
+        if matches!(
+            expression.as_call(),
+            Some(("BOUND", [Expression::Variable(own)]))
+                if self.bound.contains_key(own)
+        ) {
             *expression = Expression::Literal(true.into());
         }
         if let Expression::Variable(variable) = expression {

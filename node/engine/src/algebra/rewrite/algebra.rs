@@ -30,9 +30,13 @@ const TRANSFERRED: &str = "_:s";
 /// Whether an operation stands for ADD, COPY or MOVE. These read only stated facts.
 pub fn is_transfer(modify: &Modify) -> bool {
     let first = modify.insert.first().and_then(|quads| quads.triples.first());
-    first.is_some_and(
-        |triple| matches!(&triple.subject, TermPattern::Variable(subject) if subject.as_str() == TRANSFERRED),
-    )
+    first.is_some_and(|triple| {
+        matches!(
+            &triple.subject,
+            TermPattern::Variable(subject)
+                if subject.as_str() == TRANSFERRED
+        )
+    })
 }
 
 /// Rewrites one query, or one operation.

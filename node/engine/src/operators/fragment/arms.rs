@@ -124,7 +124,11 @@ impl<'p, 'a> Builder<'p, 'a> {
             _ => Ok(false),
         })?;
         self.add_each(|this, i, step| {
-            Ok(matches!(&step.action, Action::Filter(condition) if this.add_expression(i, condition, None)))
+            Ok(matches!(
+                &step.action,
+                Action::Filter(condition)
+                    if this.add_expression(i, condition, None)
+            ))
         })
     }
 

@@ -151,8 +151,11 @@ pub fn filter_text(
 
 /// The clock of a view has another time.
 fn replace_now(expression: &mut Expression, now: &Literal) {
-    if matches!(expression, Expression::Call(function, operands) if operands.is_empty() && function.volatility == Volatility::Stable)
-    {
+    if matches!(
+        expression,
+        Expression::Call(function, operands)
+            if operands.is_empty() && function.volatility == Volatility::Stable
+    ) {
         *expression = Expression::Literal(now.clone());
     }
     expression.children_mut(&mut |child| {

@@ -161,7 +161,11 @@ impl Axioms<'_> {
             }
             for class in self.objects(subject, IDS.some_values) {
                 reserve(schema, held)?;
-                let is_datatype = matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD));
+                let is_datatype = matches!(
+                    &schema.terms[&class],
+                    Term::NamedNode(iri)
+                        if iri.as_str().starts_with(XSD)
+                );
                 if is_datatype || class == IDS.literal {
                     let reason = "literals have no classes";
                     schema.ignored.push(Ignored { subject, predicate: IDS.some_values, reason });

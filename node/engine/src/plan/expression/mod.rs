@@ -160,7 +160,11 @@ impl Expression {
 
     /// Whether it is `!=` with an IRI or NOT IN, which most rows pass.
     pub fn excludes_constants(&self) -> bool {
-        matches!(&self.code, Code::Not(negated) if matches!(**negated, Code::Is(..) | Code::OneOf(..)))
+        matches!(
+            &self.code,
+            Code::Not(negated)
+                if matches!(**negated, Code::Is(..) | Code::OneOf(..))
+        )
     }
 
     /// Whether it reads texts for all rows, which takes many times as long as a join does.

@@ -89,7 +89,11 @@ impl Scalar {
 
     #[inline]
     pub fn is_number(&self) -> bool {
-        matches!(self, Scalar::Value(value) if !matches!(value, InlineValue::Boolean(_) | InlineValue::Time(..)))
+        matches!(
+            self,
+            Scalar::Value(value)
+                if !matches!(value, InlineValue::Boolean(_) | InlineValue::Time(..))
+        )
     }
 
     /// The effective boolean value.

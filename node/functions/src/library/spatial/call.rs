@@ -65,8 +65,9 @@ impl SpatialCall {
         }
         if name == iri!(geof: "distance") && rest.is_empty() {
             return Err(Error::Refused(
-                "geof:distance needs a unit as its third argument: add uom:kilometre for the kilometres that QLever and Blazegraph \
-                 return, or uom:metre, with PREFIX uom: <http://www.opengis.net/def/uom/OGC/1.0/>"
+                "geof:distance needs a unit as its third argument: add uom:kilometre for the \
+                 kilometres that QLever and Blazegraph return, or uom:metre, with \
+                 PREFIX uom: <http://www.opengis.net/def/uom/OGC/1.0/>"
                     .into(),
             ));
         }

@@ -116,7 +116,8 @@ fn unknown(iri: &str, quantity: Quantity) -> Error {
         Quantity::Radius => "a radius",
     };
     Error::Refused(format!(
-        "<{iri:.200}> is no unit that Beam knows for {what}: use one of {} in <http://{}>, or of {} in <http://{WITH_SYMBOLS}>",
+        "<{iri:.200}> is no unit that Beam knows for {what}: use one of {} in <http://{}>, or of \
+         {} in <http://{WITH_SYMBOLS}>",
         words.join(", "),
         WITH_WORDS[0],
         symbols.join(", ")

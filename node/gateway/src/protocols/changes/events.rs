@@ -170,7 +170,9 @@ impl Events {
         while self.text.is_empty() {
             tokio::select! { biased;
                 end = &mut self.ending => return Err(end),
-                () = self.env.sleep_until(self.snapshot_until), if self.download.is_some() => return Err(too_slow()),
+                () = self.env.sleep_until(self.snapshot_until), if self.download.is_some() => {
+                    return Err(too_slow())
+                }
                 () = self.env.sleep_until(self.heartbeat_at) => self.text.heartbeat(),
                 event = self.changes.next() => self.add(event.map_err(failure)?),
             }
@@ -294,7 +296,11 @@ impl EventText {
     }
 
     fn problem(&mut self, problem: &Problem) {
-        let document = json!({ "status": problem.status.as_u16(), "code": problem.cause(), "detail": problem.to_string() });
+        let document = json!({
+            "status": problem.status.as_u16(),
+            "code": problem.cause(),
+            "detail": problem.to_string(),
+        });
         writeln!(self.patch.text, "event: problem\ndata: {document}\n").expect("strings grow");
     }
 }

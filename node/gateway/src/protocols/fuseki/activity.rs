@@ -72,7 +72,11 @@ impl Activity {
 
 impl Counts {
     fn to_json(self) -> Value {
-        json!({ "Requests": self.good + self.bad, "RequestsGood": self.good, "RequestsBad": self.bad })
+        json!({
+            "Requests": self.good + self.bad,
+            "RequestsGood": self.good,
+            "RequestsBad": self.bad,
+        })
     }
 }
 
@@ -96,7 +100,13 @@ pub async fn compact(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let Recorded { tasks, task_count, .. } = &mut *exchange.gateway.activity.recorded();
     *task_count += 1;
     let id = task_count.to_string();
-    tasks.push_back(json!({ "task": "Compact", "taskId": id, "started": now, "finished": now, "success": true }));
+    tasks.push_back(json!({
+        "task": "Compact",
+        "taskId": id,
+        "started": now,
+        "finished": now,
+        "success": true,
+    }));
     tasks.drain(..tasks.len().saturating_sub(TASKS_MAX));
     Ok(json(&json!({ "taskId": id, "requestId": task_count })))
 }

@@ -89,9 +89,18 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let entry = |(name, title): (DatabaseName, String)| {
         let url = repository_url(exchange, &name);
         json!({
-            "id": name.as_str(), "title": title, "uri": url, "externalUrl": url, "local": true, "location": "",
-            "type": "graphdb", "sesameType": "graphdb:SailRepository", "state": "RUNNING",
-            "readable": true, "writable": exchange.caller.has(Right::Write), "unsupported": false,
+            "id": name.as_str(),
+            "title": title,
+            "uri": url,
+            "externalUrl": url,
+            "local": true,
+            "location": "",
+            "type": "graphdb",
+            "sesameType": "graphdb:SailRepository",
+            "state": "RUNNING",
+            "readable": true,
+            "writable": exchange.caller.has(Right::Write),
+            "unsupported": false,
         })
     };
     Ok(json(&repositories::titles(exchange).await?.into_iter().map(entry).collect()))
@@ -101,9 +110,18 @@ pub async fn describe(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let respond = |version| async move {
         let settings = exchange.known.settings(&exchange.client()?, version).await?;
         Ok(json(&json!({
-            "id": exchange.database.as_str(), "title": settings.title.as_deref().unwrap_or_default(), "location": "",
-            "type": "graphdb", "sesameType": "graphdb:SailRepository",
-            "params": { "ruleset": { "name": "ruleset", "label": "Ruleset", "value": config::name_of(settings.ruleset) } },
+            "id": exchange.database.as_str(),
+            "title": settings.title.as_deref().unwrap_or_default(),
+            "location": "",
+            "type": "graphdb",
+            "sesameType": "graphdb:SailRepository",
+            "params": {
+                "ruleset": {
+                    "name": "ruleset",
+                    "label": "Ruleset",
+                    "value": config::name_of(settings.ruleset),
+                },
+            },
         })))
     };
     read_version(exchange, Wanted::volatile(), respond).await

@@ -114,8 +114,9 @@ fn the_usual_forms_of_all_versions_are_read() {
         assert_eq!(written(&written(&expected, Format::Gml), Format::Wkt), expected);
     }
 
-    let document = "\u{feff}<?xml version='1.0'?>\r\n<!-- A place --><Point xmlns='http://www.opengis.net/gml/3.2' \
-                    xmlns:href='urn:x'><pos>1<![CDATA[3 ]]>5&#50;</pos></Point>\n";
+    let document = "\u{feff}<?xml version='1.0'?>\r\n\
+        <!-- A place --><Point xmlns='http://www.opengis.net/gml/3.2' \
+        xmlns:href='urn:x'><pos>1<![CDATA[3 ]]>5&#50;</pos></Point>\n";
     assert_eq!(written(document, Format::Wkt), "POINT(13 52)");
 }
 

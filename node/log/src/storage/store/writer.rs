@@ -82,7 +82,9 @@ pub async fn write(
         let due = env.sleep_until(save_at.map_or(check_at, |at: Instant| at.min(check_at)));
         let first = tokio::select! {
             biased;
-            request = requests.recv() => Some(request.unwrap_or_else(|| Request::new(Change::Close, Report::None))),
+            request = requests.recv() => {
+                Some(request.unwrap_or_else(|| Request::new(Change::Close, Report::None)))
+            }
             () = due => None,
         };
         let (mut changes, mut reports) =
@@ -204,7 +206,9 @@ async fn wait_for_space(
         let request = tokio::select! {
             biased;
             () = env.sleep_until(retry_at) => return Ok(()),
-            request = requests.recv() => request.unwrap_or_else(|| Request::new(Change::Close, Report::None)),
+            request = requests.recv() => {
+                request.unwrap_or_else(|| Request::new(Change::Close, Report::None))
+            }
         };
         let at_once = matches!(request.change, Change::RemoveUpTo(_)) || request.change.is_urgent();
         queue.push(vec![request.change]);

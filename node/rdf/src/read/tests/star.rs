@@ -144,9 +144,11 @@ fn deleting_an_annotation_leaves_the_link_for_the_others() {
 
     // Release 0.2.0 has stored a quoted object as a triple term.
     let deleted = patched("D <urn:s> <urn:p> << <urn:a> <urn:p> <urn:b> >> .\n");
-    assert!(
-        matches!(&deleted[..], [(false, old), (false, new)] if matches!(old.fact[2], Term::Triple(_)) && old != new)
-    );
+    assert!(matches!(
+        &deleted[..],
+        [(false, old), (false, new)]
+            if matches!(old.fact[2], Term::Triple(_)) && old != new
+    ));
 }
 
 #[test]

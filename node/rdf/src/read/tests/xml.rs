@@ -144,8 +144,10 @@ fn triple_terms_and_directions_need_the_version_that_has_them() {
 #[test]
 fn an_invalid_property_costs_only_itself() {
     let text = document(
-        "<rdf:Seq rdf:about=\"urn:a\">\n<rdf:li>1</rdf:li>\n<rdf:li rdf:resource=\"a b\"/><rdf:li>3</rdf:li>\n\
-         <e:p><e:Inner>\n<e:q rdf:resource=\"http://x/%%\"/><e:q>4</e:q></e:Inner></e:p>oops</rdf:Seq>\n\
+        "<rdf:Seq rdf:about=\"urn:a\">\n<rdf:li>1</rdf:li>\n\
+         <rdf:li rdf:resource=\"a b\"/><rdf:li>3</rdf:li>\n\
+         <e:p><e:Inner>\n\
+         <e:q rdf:resource=\"http://x/%%\"/><e:q>4</e:q></e:Inner></e:p>oops</rdf:Seq>\n\
          <rdf:Description rdf:about=\"c d\"><e:p>5</e:p></rdf:Description>\n\
          <rdf:Description rdf:about=\"urn:a\"><e:p>6</e:p></rdf:Description>",
     );

@@ -55,9 +55,11 @@ fn a_view_goes_back_if_a_recovery_has_lost_the_large_transaction_that_it_was_app
         let mut applier = Applier::open(store.clone(), apply_options(7, u64::MAX)).unwrap();
         applier.apply(&run(&recovered, applier.next(), kept.next().0)).map(|_| applier)
     };
-    assert!(
-        matches!(follow(&old), Err(ApplyError::LeftBehind { applied, .. }) if applied == kept.next())
-    );
+    assert!(matches!(
+        follow(&old),
+        Err(ApplyError::LeftBehind { applied, .. })
+            if applied == kept.next()
+    ));
 
     let new = opened(directories[1].path(), serves);
     simulate(1, async |env| roll_back(&env, &old, &new, serves, kept, drop).await.unwrap());

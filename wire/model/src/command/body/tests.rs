@@ -193,7 +193,10 @@ fn lengths_beyond_the_end_are_rejected() {
 
 proptest! {
     #[test]
-    fn arbitrary_bytes_never_panic(body in proptest::collection::vec(any::<u8>(), 0..300), mark in 0u8..2) {
+    fn arbitrary_bytes_never_panic(
+        body in proptest::collection::vec(any::<u8>(), 0..300),
+        mark in 0u8..2,
+    ) {
         let _ = Command::decode(&body);
         let framed = [&[1, 0, mark][..], &body].concat();
         if let Ok(command) = Command::decode(&framed) {

@@ -353,7 +353,8 @@ fn term() -> impl Strategy<Value = Term> {
     let leaf = prop_oneof![
         5 => (text(), name).prop_map(|(text, name)| typed(&text, name)),
         2 => ("[a-b\\x00]{0,16}", "[a-z]{2,4}").prop_map(|(text, language)| lang(&text, &language)),
-        1 => (text(), "[a-z]:[a-z]{0,3}").prop_map(|(lexical, datatype)| Term::Literal { lexical, datatype }),
+        1 => (text(), "[a-z]:[a-z]{0,3}")
+            .prop_map(|(lexical, datatype)| Term::Literal { lexical, datatype }),
         1 => "[a-z]:[a-z]{0,3}".prop_map(Term::Iri),
         1 => "[a-z]{1,3}".prop_map(Term::Blank),
     ];
@@ -404,7 +405,10 @@ proptest! {
             let (whole, part) = digits.split_at(17 - scale);
             let sign = if n < 0 { "-" } else { "" };
             let whole = whole.trim_start_matches('0');
-            TermId::of(&typed(&format!("{sign}{}.{part}", if whole.is_empty() { "0" } else { whole }), "decimal"))
+            TermId::of(&typed(
+                &format!("{sign}{}.{part}", if whole.is_empty() { "0" } else { whole }),
+                "decimal",
+            ))
         };
         prop_assert!(a == 0 || decimal(a).is_inline());
         prop_assert_eq!(decimal(a).cmp(&decimal(b)), a.cmp(&b));

@@ -57,7 +57,12 @@ const KEYS: [&str; 28] = [
 
 fn context() -> Value {
     json!({
-        "@version": 1.1, "@vocab": "http://v.example/", "ex": "http://e.example/", "id": "@id", "type": "@type", "none": "@none",
+        "@version": 1.1,
+        "@vocab": "http://v.example/",
+        "ex": "http://e.example/",
+        "id": "@id",
+        "type": "@type",
+        "none": "@none",
         "nest": "@nest",
         "changing": "ex:outer",
         "link": { "@type": "@id" },
@@ -80,7 +85,12 @@ fn context() -> Value {
         "reverse": { "@reverse": "ex:forward" },
         "json": { "@type": "@json" },
         "scoped": { "@context": { "changing": "ex:of-property", "@language": "fr" } },
-        "Scoped": { "@context": { "changing": { "@id": "ex:of-type", "@type": "@id" }, "@base": "http://t.example/t/" } },
+        "Scoped": {
+            "@context": {
+                "changing": { "@id": "ex:of-type", "@type": "@id" },
+                "@base": "http://t.example/t/",
+            },
+        },
         "Spreading": { "@context": { "@propagate": true, "changing": "ex:spread" } },
         "Indexing": { "@context": { "@vocab": "http://i.example/" } },
     })
