@@ -6,7 +6,7 @@ use beam_testbed::output::succeeds;
 use beam_testbed::{Home, Process, eventually};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 
 const VOTERS: [&str; 3] = ["log-1", "log-2", "log-3"];
 const VIEWS: [&str; 2] = ["view-1", "view-2"];
@@ -90,6 +90,21 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
     })
     .unwrap();
     last.stop().unwrap();
+}
+
+#[test]
+fn a_node_says_that_it_has_never_found_the_name_of_its_installation() {
+    let home = home();
+    let silent_dns = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let file = home.path().join("topology.toml");
+    let topology = std::fs::read_to_string(&file).unwrap();
+    let dns = format!("[dns]\nservers = [\"{}\"]\n", silent_dns.local_addr().unwrap());
+    std::fs::write(file, format!("zone = \"beam.test\"\n{topology}{dns}")).unwrap();
+
+    let options = ["--stop-in-turn", "1h", "--installed-as", "va.beam.test."];
+    let mut node = start(&home, VOTERS[0], &options);
+    node.signal(Signal::TERM).unwrap();
+    node.wait_until("it warns", |output| output.contains("never found va.beam.test.")).unwrap();
 }
 
 #[test]

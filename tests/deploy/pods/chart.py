@@ -7,13 +7,14 @@ stands in for the rest. Start this story with tests/deploy/kubernetes.sh, which 
 import dataclasses
 import json
 import shutil
+import time
 from functools import partial
 from pathlib import Path
 
 import containers
 import disruptions
 import issuer
-from control_plane import ControlPlane
+from control_plane import DNS_SECONDS, ControlPlane
 from installation import (
     NAMESPACE,
     admin,
@@ -201,9 +202,11 @@ def lose_a_datacenter(kubelet: Kubelet, gateways: list[Gateways], written: int) 
 def restore(kubelet: Kubelet, written: int) -> None:
     chapter("All volumes are lost. A cluster with a witness, two partitions and HTTPS restores the backup")
     admin(kubelet, "update", "--archived", "INSERT DATA { <urn:last> <urn:wrote> 1 }")
+    # DNS may still remember that the Service of ie was gone, and a node notices an uninstall only if it has found that name.
+    time.sleep(DNS_SECONDS + 5)
     run("helm", "uninstall", *DATACENTERS, "--namespace", NAMESPACE)
     expect("beam-quorum" in kubectl("get", "poddisruptionbudgets"), "the budget of the quorum has gone with its release")
-    eventually(lambda: expect(not kubelet.running(""), "some pods still run"))
+    eventually(lambda: expect(not kubelet.running(""), f"these pods still run: {sorted(kubelet.running(''))}"))
     kubectl("delete", "secret", "va-certs", "or-certs")
     for directory in [*Path("volumes/claims").glob("data-*"), Path("certs")]:
         shutil.rmtree(directory)

@@ -73,6 +73,15 @@ impl Turns {
             "beam: the node stops in its turn, or in {most} at the latest. To stop it now, send a \
              second signal"
         ));
+        if let Some(host) = &self.args.installed_as
+            && !self.was_installed.read(|was| *was)
+        {
+            tracing::warn!(
+                "this node has never found {host} in DNS, so it would not notice an uninstall: \
+                 check --installed-as"
+            );
+        }
+
         let why = tokio::select! { biased;
             () = node.wait_for_turn() => return,
             _ = node.ended() => "it cannot run on",
