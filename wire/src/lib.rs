@@ -27,6 +27,7 @@ pub use beam_model::{
     CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position,
     Range, Retry, Role, SetHash, Space, Term, TermId, Timestamp, TransactionId, Version,
 };
+pub use beam_model::{Complaint, Problem, previous_release, problem};
 pub use beam_model::{DatabaseId, DatabaseName, InvalidPartitioning, Partitioning};
 pub use beam_model::{
     codec, command, database, error, fact, failure, graphs, identity, ids, own, set_hash, settings,

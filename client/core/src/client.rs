@@ -15,6 +15,7 @@ use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
+use beam_wire::message::support::Support;
 use beam_wire::message::request::Bounded;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service,
@@ -508,6 +509,10 @@ struct Claims {
 impl Service for Claims {
     fn hello(&self) -> Hello {
         self.hello.clone()
+    }
+
+    fn support(&self) -> Support {
+        Support::current()
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

@@ -1,6 +1,7 @@
 //! Errors of calls: a code for programs, a message for people, and a retry policy.
 
 use crate::ids::Name;
+use crate::problem::{Complaint, Problem};
 use serde::{Deserialize, Serialize};
 
 /// Why a call failed. Numbers are stable: new ones are added, and none changes its meaning.
@@ -112,6 +113,7 @@ pub enum Retry {
 /// The error of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
+#[serde(from = "Sent", into = "Sent")]
 pub struct CallError {
     /// The reason, for programs.
     pub code: Code,
@@ -119,20 +121,50 @@ pub struct CallError {
     pub message: String,
     /// The retry policy.
     pub retry: Retry,
+    /// What a program must know beyond the code. Keep it when you reword the message.
+    pub problem: Option<Problem>,
+}
+
+/// A [`CallError`] on the wire.
+type Sent = (Code, Complaint, Retry);
+
+impl From<CallError> for Sent {
+    fn from(CallError { code, message, retry, problem }: CallError) -> Sent {
+        (code, Complaint { message, problem }, retry)
+    }
+}
+
+impl From<Sent> for CallError {
+    fn from((code, Complaint { message, problem }, retry): Sent) -> CallError {
+        CallError { code, message, retry, problem }
+    }
 }
 
 impl CallError {
+    /// An error without a problem.
+    pub fn new(code: Code, retry: Retry, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), retry, problem: None }
+    }
     /// A permanent error.
     pub fn never(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), retry: Retry::Never }
+        Self::new(code, Retry::Never, message)
     }
     /// An error that another peer may not have.
     pub fn elsewhere(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), retry: Retry::Elsewhere }
+        Self::new(code, Retry::Elsewhere, message)
     }
     /// A temporary error: retry after `after_ms` milliseconds.
     pub fn later(code: Code, after_ms: u32, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), retry: Retry::Later { after_ms } }
+        Self::new(code, Retry::Later { after_ms }, message)
+    }
+    /// The same error with a problem.
+    #[must_use]
+    pub fn with_problem(self, problem: Problem) -> Self {
+        Self { problem: Some(problem), ..self }
+    }
+    /// Whether it reports this problem.
+    pub fn is(&self, problem: &Problem) -> bool {
+        self.problem.as_ref() == Some(problem)
     }
     /// Whether a retry, on this or another peer, can succeed.
     pub fn is_retryable(&self) -> bool {

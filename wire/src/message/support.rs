@@ -4,11 +4,15 @@ use super::Kind;
 use super::database::{DATABASE_TAG, takes_database};
 use super::kind::about;
 use super::request::option_tags;
+use crate::previous_release::Release;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The newest command format of the programs that name no calls in their handshake.
 const LAST_SILENT_FORMAT: u16 = 3;
+
+/// The option of the hello by which a program says that it reads [problems](crate::problem).
+const PROBLEMS_TAG: u16 = 1;
 
 /// The calls that a program knows, whether or not its node has the roles that serve them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,8 +27,17 @@ impl Support {
         let tags = |kind| {
             option_tags(kind).iter().copied().chain(takes_database(kind).then_some(DATABASE_TAG))
         };
-        Support {
-            calls: Kind::ALL.iter().map(|kind| (*kind as u16, tags(*kind).collect())).collect(),
+        let mut calls =
+            BTreeMap::from_iter(Kind::ALL.map(|kind| (kind as u16, Vec::from_iter(tags(kind)))));
+        calls.insert(Kind::Hello as u16, vec![PROBLEMS_TAG]);
+        Support { calls }
+    }
+
+    /// The release for which replies to the peer are encoded.
+    pub fn release(&self) -> Release {
+        match self.has_option(Kind::Hello, PROBLEMS_TAG) {
+            true => Release::Current,
+            false => Release::Previous,
         }
     }
 

@@ -14,6 +14,7 @@ use super::stream::{Input, Output};
 use crate::codec::{self, DecodeError};
 use crate::error::{CallError, Code};
 use crate::message::Kind;
+use crate::previous_release::Release;
 use crate::text::{TEXT_BYTES_MAX, TextTooLong, text_bytes};
 use bytes::{Buf, Bytes, BytesMut};
 use quinn::{ConnectionError, VarInt};
@@ -324,11 +325,25 @@ pub(super) struct FrameWriter {
     /// Taken from the queue, but not accepted by quinn yet. It is sent first.
     sending: Bytes,
     ended: bool,
+    /// The release for which the frames are encoded.
+    reader: Release,
 }
 
 impl FrameWriter {
+    /// For requests and handshakes, which all releases read alike.
     pub fn new(stream: impl Into<Output>) -> Self {
-        Self { stream: stream.into(), unsent: BytesMut::new(), sending: Bytes::new(), ended: false }
+        Self::of_replies(stream, Release::Previous)
+    }
+
+    /// For the replies to a caller of this release.
+    pub fn of_replies(stream: impl Into<Output>, reader: Release) -> Self {
+        Self {
+            stream: stream.into(),
+            unsent: BytesMut::new(),
+            sending: Bytes::new(),
+            ended: false,
+            reader,
+        }
     }
 
     /// Queues a frame. [`FrameWriter::flush`] sends it.
@@ -336,7 +351,7 @@ impl FrameWriter {
         if self.unsent.is_empty() {
             self.unsent.reserve(QUEUE_BYTES);
         }
-        put_frame(&mut self.unsent, tag, message)
+        self.reader.encoding(|| put_frame(&mut self.unsent, tag, message))
     }
 
     /// Queues the first frame of a call, and returns the size of its payload.

@@ -489,12 +489,13 @@ impl Peers {
 
     async fn serve(&self, peer: &Peer) {
         let budget = self.inner.state().budget(&peer.info().identity);
+        let release = peer.support().release();
         loop {
             for _ in 0..CALLS_TOGETHER {
                 let Ok((send, receive)) = peer.connection().accept_bi().await else { return };
                 self.dispatch(
                     peer,
-                    FrameWriter::new(send),
+                    FrameWriter::of_replies(send, release),
                     FrameReader::of_requests(receive, budget.clone()),
                 );
             }

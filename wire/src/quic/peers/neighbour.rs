@@ -93,7 +93,7 @@ impl Neighbour {
         let (requests, served_requests) = in_memory();
         let (served_replies, replies) = in_memory();
 
-        let writer = FrameWriter::new(served_replies);
+        let writer = FrameWriter::of_replies(served_replies, far.support().release());
         let reader = FrameReader::of_requests(served_requests, pool.budget(&far.info().identity));
         let call = dispatch(
             pool.env.clone(),
