@@ -9,7 +9,7 @@ use beam_wire::ids::LogIndex;
 use beam_wire::internal::PeerInternals;
 use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiQuery, ApiRead, ApiStatus};
+use beam_wire::message::api::{ApiQuery, ApiStatus};
 use beam_wire::message::hello::{Greeting, Hello};
 use beam_wire::message::log::{LogAppend, LogInfo, LogRead, LogTail, Proposal, Proposals};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
@@ -588,8 +588,6 @@ async fn long_texts_of_a_peer_count_until_their_calls_end() {
 
     let error = peer.ask(&query(TEXT_BYTES_MAX + 1), client.soon()).await.unwrap_err();
     assert!(error.code == Code::TooLarge && error.message.contains("17 MiB"), "{error}");
-    let read = ApiRead { sparql: " ".repeat(2 << 20), base_iri: None, position: Position::Latest };
-    assert_eq!(peer.ask(&read, client.soon()).await.unwrap_err().code, Code::UnknownKind);
 }
 
 #[tokio::test]

@@ -1,7 +1,8 @@
 //! Errors of calls: a code for programs, a message for people, and a retry policy.
 
 use crate::ids::Name;
-use crate::problem::{Complaint, Problem};
+use crate::previous_release;
+use crate::problem::{Complaint, Problem, Received};
 use serde::{Deserialize, Serialize};
 
 /// Why a call failed. Numbers are stable: new ones are added, and none changes its meaning.
@@ -113,7 +114,7 @@ pub enum Retry {
 /// The error of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
-#[serde(from = "Sent", into = "Sent")]
+#[serde(from = "Sent<Received>", into = "Sent<Complaint>")]
 pub struct CallError {
     /// The reason, for programs.
     pub code: Code,
@@ -126,16 +127,20 @@ pub struct CallError {
 }
 
 /// A [`CallError`] on the wire.
-type Sent = (Code, Complaint, Retry);
+type Sent<Text> = (Code, Text, Retry);
 
-impl From<CallError> for Sent {
-    fn from(CallError { code, message, retry, problem }: CallError) -> Sent {
+impl From<CallError> for Sent<Complaint> {
+    fn from(CallError { code, message, retry, problem }: CallError) -> Self {
         (code, Complaint { message, problem }, retry)
     }
 }
 
-impl From<Sent> for CallError {
-    fn from((code, Complaint { message, problem }, retry): Sent) -> CallError {
+impl From<Sent<Received>> for CallError {
+    fn from((code, text, retry): Sent<Received>) -> CallError {
+        let Complaint { message, problem } = match text {
+            Received::Typed(complaint) => complaint,
+            Received::Plain(sentence) => previous_release::read_error(code, sentence),
+        };
         CallError { code, message, retry, problem }
     }
 }

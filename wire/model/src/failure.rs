@@ -1,16 +1,12 @@
 //! What an error can say beyond its code: that a node has panicked, that an update has written
 //! nothing, or that a cluster is fenced.
 //!
-//! These are words in the message, because a node of an earlier release can decode neither a new
-//! code nor a new field.
+//! Each test also looks at the code, because a caller that changes the code of an error takes back
+//! what the problem has promised.
 
-use crate::{CallError, Code};
+use crate::previous_release::{FENCED, HANDLER, PANICKED, UNWRITTEN};
+use crate::{CallError, Code, Problem};
 use std::sync::atomic::{AtomicBool, Ordering};
-
-const HANDLER: &str = "the handler of ";
-const PANICKED: &str = " panicked";
-const UNWRITTEN: &str = " before it wrote anything";
-const FENCED: &str = "this cluster is fenced, and refuses writes";
 
 /// Methods of [`CallError`] that are not part of the SDK.
 #[easy_ext::ext(CallErrorInternals)]
@@ -18,24 +14,28 @@ pub impl CallError {
     /// The refusal of a write by a cluster that has a successor.
     fn fenced(why: impl std::fmt::Display) -> CallError {
         CallError::never(Code::Unsupported, format!("{FENCED}, because {why}"))
+            .with_problem(Problem::Fenced)
     }
 
     /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have
     /// come before the fence.
     fn is_fenced(&self) -> bool {
-        self.code == Code::Unsupported && self.message.starts_with(FENCED)
+        self.code == Code::Unsupported && self.is(&Problem::Fenced)
     }
 
     /// The error of a handler that has panicked. Another node has other files, and may succeed.
     fn panicked(call: impl std::fmt::Display) -> CallError {
         CallError::elsewhere(Code::Internal, format!("{HANDLER}{call}{PANICKED}"))
+            .with_problem(Problem::Panicked)
     }
 
     /// Whether a node has panicked under the call.
     fn is_panic(&self) -> bool {
         self.code == Code::Internal
-            && self.message.contains(HANDLER)
-            && self.message.contains(PANICKED)
+            && matches!(
+                self.problem,
+                Some(Problem::Panicked | Problem::Unwritten { has_panicked: true })
+            )
     }
 
     /// Whether the request was given up after its second panic.
@@ -46,12 +46,14 @@ pub impl CallError {
     /// Adds that a panic or a timeout has ended an update before its api node sent a change to the
     /// log.
     fn unwritten(self) -> CallError {
-        CallError { message: self.message + UNWRITTEN, ..self }
+        let problem = Some(Problem::Unwritten { has_panicked: self.is_panic() });
+        CallError { message: self.message + UNWRITTEN, problem, ..self }
     }
 
     /// Whether the error is [`CallError::unwritten`].
     fn is_unwritten(&self) -> bool {
-        matches!(self.code, Code::Internal | Code::Deadline) && self.message.ends_with(UNWRITTEN)
+        matches!(self.code, Code::Internal | Code::Deadline)
+            && matches!(self.problem, Some(Problem::Unwritten { .. }))
     }
 }
 
@@ -75,7 +77,7 @@ impl Panics {
              Beam. The log output of the nodes names its place, and another wording of the \
              request may avoid it"
         );
-        CallError::never(Code::Internal, message)
+        CallError::never(Code::Internal, message).with_problem(Problem::Panicked)
     }
 }
 
@@ -86,15 +88,23 @@ mod tests {
     #[test]
     fn only_the_second_panic_ends_a_request() {
         let panics = Panics::default();
-        let other = CallError::elsewhere(Code::Internal, "the view found 1 of 2");
-        let of_earlier_release =
-            CallError::elsewhere(Code::Internal, "the handler of ViewNext panicked");
-        for error in [other.clone(), of_earlier_release, other] {
+        let other = CallError::elsewhere(Code::Internal, "the handler of this IRI panicked");
+        let reworded = CallError { message: "other words".into(), ..CallError::panicked("a call") };
+        for error in [other.clone(), reworded, other] {
             assert_eq!(panics.count(error.clone()), error);
         }
 
         let last = panics.count(CallError::panicked("ViewQuery"));
         assert!(last.is_repeated_panic());
         assert_eq!(panics.count(last.clone()), last);
+    }
+
+    #[test]
+    fn a_panic_before_a_write_is_still_a_panic() {
+        let error = CallError::panicked("an update").unwritten();
+        assert!(error.is_panic() && error.is_unwritten());
+
+        let late = CallError::elsewhere(Code::Deadline, "late").unwritten();
+        assert!(!late.is_panic() && late.is_unwritten());
     }
 }

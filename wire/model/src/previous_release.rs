@@ -3,12 +3,14 @@
 //!
 //! - This is the only module that reads a sentence, and it reads only those that arrive without a
 //!   type.
-//! - The words that 0.3.0 looks for are constants here, and the sentences of this release keep them.
+//! - The words that 0.3.0 looks for are constants here, and this release keeps them.
 //! - Nodes of 0.3.0 cannot skip what they do not know, so a reply is encoded for the [`Release`] of
 //!   its caller.
 
-use crate::Role;
-use crate::problem::{Problem, Restoring};
+use crate::problem::{Complaint, Problem, Restoring};
+use crate::{Code, Role, codec};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use std::borrow::Cow;
 use std::cell::Cell;
 
 /// A part of the warning and of the refusals of a node with [`Problem::DamagedLog`].
@@ -23,6 +25,24 @@ pub const STALLED_LEADER: &str = "this leader needs more than 2 s to commit an e
 pub const NO_ADDRESS: &str = "the leader has no address";
 /// The beginning of the warning of a log node that waits for others, and repeats what they say.
 pub const NOT_INITIALIZED: &str = "not initialized";
+/// The beginning of the sentence of [`Problem::Fenced`].
+pub const FENCED: &str = "this cluster is fenced, and refuses writes";
+/// The beginning of the sentence of [`Problem::Standby`].
+pub const STANDBY: &str = "this is a standby";
+/// The words before the name of the call in the sentence of [`Problem::Panicked`].
+pub const HANDLER: &str = "the handler of ";
+/// The words after the name of the call in the sentence of [`Problem::Panicked`].
+pub const PANICKED: &str = " panicked";
+/// The end of the sentence of [`Problem::Unwritten`].
+pub const UNWRITTEN: &str = " before it wrote anything";
+/// A part of the sentence of [`Problem::NoRoom`].
+pub const NO_ROOM: &str = "insufficient storage";
+/// A part of the sentence of [`Problem::UpstreamFailure`].
+pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or ask its operator";
+/// The beginning of each warning of the shapes in a gateway's response to an upload.
+pub const OF_SHAPES: &str = "the shapes: ";
+/// It separates the sentence of [`Problem::Violation`] from its postcard in Base64.
+const REPORT_MARK: &str = "\nreport: ";
 /// A part of every sentence of [`Problem::FailingLogDisk`].
 const DISK: &str = " disk ";
 const RESTORING: &str = "the node is restoring its ";
@@ -64,6 +84,49 @@ pub fn restoring_sentence(state: &Restoring) -> String {
     format!("{RESTORING}{role}, {done_bytes} of {total_bytes} bytes{obstacle}")
 }
 
+/// The sentence that 0.3.0 gets.
+pub(crate) fn sentence_of(complaint: &Complaint) -> Cow<'_, str> {
+    let Complaint { message, problem } = complaint;
+    let Some(Problem::Violation(violation)) = problem else { return message.into() };
+    let report = BASE64_STANDARD.encode(codec::encode(violation));
+    format!("{message}{REPORT_MARK}{report}").into()
+}
+
+/// What a node of 0.3.0 means by an error.
+pub(crate) fn read_error(code: Code, sentence: String) -> Complaint {
+    if code == Code::Rejected
+        && let Some(violation) = violation_in(&sentence)
+    {
+        return violation;
+    }
+    let has_panicked =
+        code == Code::Internal && sentence.contains(HANDLER) && sentence.contains(PANICKED);
+    let problem = match code {
+        Code::Internal | Code::Deadline if sentence.ends_with(UNWRITTEN) => {
+            Some(Problem::Unwritten { has_panicked })
+        }
+        Code::Internal if has_panicked => Some(Problem::Panicked),
+        Code::Unsupported if sentence.starts_with(FENCED) => Some(Problem::Fenced),
+        Code::Unsupported if sentence.contains(STANDBY) => Some(Problem::Standby),
+        Code::Storage if sentence.contains(NO_ROOM) => Some(Problem::NoRoom),
+        Code::Rejected if sentence.contains(UPSTREAM_FAILURE) => Some(Problem::UpstreamFailure),
+        _ => problem_in(&sentence),
+    };
+    Complaint { message: sentence, problem }
+}
+
+fn violation_in(sentence: &str) -> Option<Complaint> {
+    let (message, report) = sentence.rsplit_once(REPORT_MARK)?;
+    let violation = codec::decode(&BASE64_STANDARD.decode(report).ok()?).ok()?;
+    Some(Complaint::new(Problem::Violation(violation), message))
+}
+
+/// The warnings of the shapes, among all that a gateway of 0.3.0 returns for an upload.
+pub fn warnings_of_shapes(mut warnings: Vec<String>) -> Vec<String> {
+    warnings.retain(|warning| warning.starts_with(OF_SHAPES));
+    warnings
+}
+
 /// The problem that a node of 0.3.0 means by a sentence.
 pub fn problem_in(sentence: &str) -> Option<Problem> {
     if let Some(state) = restoring_in(sentence) {
@@ -97,6 +160,47 @@ fn restoring_in(sentence: &str) -> Option<Restoring> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shacl::{ValidationReport, Violation};
+    use crate::{CallError, Retry, Term};
+
+    /// The sentences are spelled out, so that a change of a constant fails this test.
+    #[test]
+    fn the_errors_of_the_previous_release_are_read() {
+        let unwritten = |has_panicked| Some(Problem::Unwritten { has_panicked });
+        let fenced = "this cluster is fenced, and refuses writes, because it has a successor";
+        let upstream = "SERVICE <x:y>: 503. The other server has failed: retry later, or ask its \
+                        operator";
+        let table = [
+            (Code::Unsupported, fenced, Some(Problem::Fenced)),
+            (Code::OutcomeUnknown, fenced, None),
+            (Code::Unsupported, "this is a standby of s3://b, and", Some(Problem::Standby)),
+            (Code::Internal, "a: the handler of ViewNext panicked. That", Some(Problem::Panicked)),
+            (Code::Invalid, "the handler of ViewNext panicked", None),
+            (Code::Internal, "the handler of x panicked before it wrote anything", unwritten(true)),
+            (Code::Deadline, "it timed out before it wrote anything", unwritten(false)),
+            (Code::Storage, "insufficient storage: the disk of a is full", Some(Problem::NoRoom)),
+            (Code::Rejected, upstream, Some(Problem::UpstreamFailure)),
+            (Code::Rejected, "the server says\nreport: none", None),
+        ];
+        for (code, sentence, problem) in table {
+            let bytes = codec::encode(&(code, sentence, Retry::Never));
+            let expected = CallError { problem, ..CallError::never(code, sentence) };
+            assert_eq!(codec::decode(&bytes), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn the_previous_release_gets_a_violation_in_the_last_line() {
+        let triple = ["x:s", "x:p", "x:o"].map(|iri| Term::Iri(iri.into()));
+        let report = ValidationReport { triples: vec![triple] };
+        let violation = Violation { report, restricted: ValidationReport::default() };
+        let error = CallError::from(violation.clone());
+
+        let bytes = Release::Previous.encoding(|| codec::encode(&error));
+        let sentence = format!("{violation}\nreport: AQADeDpzAAN4OnAAA3g6bwA=");
+        assert_eq!(codec::decode(&bytes), Ok((Code::Rejected, sentence, Retry::Never)));
+        assert_eq!(codec::decode(&bytes), Ok(error));
+    }
 
     #[test]
     fn the_sentences_of_the_previous_release_are_read() {

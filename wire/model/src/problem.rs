@@ -1,6 +1,6 @@
 //! What is wrong, as a type. A [`Problem`] travels beside the sentence that explains it to people,
-//! in a [`CallError`] or in the [`Complaint`] of a report. Programs decide by the problem, and never
-//! by the sentence, so any sentence can be reworded.
+//! in a [`CallError`] or in the [`Complaint`] of a report. Programs decide by the problem, and
+//! never by the sentence, so any sentence can be reworded.
 //!
 //! ```text
 //! length | 0xFF | length | Problem, or nothing | the sentence in UTF-8
@@ -11,7 +11,8 @@
 //! [the previous release](crate::previous_release).
 
 use crate::previous_release;
-use crate::{CallError, Role, codec};
+use crate::shacl::Violation;
+use crate::{CallError, DatabaseName, Role, codec};
 use bytes::Bytes;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -39,6 +40,28 @@ pub enum Problem {
     StalledLeader,
     /// The leader has no address of the node that it should add.
     NoAddress,
+    /// The cluster has a successor, and refuses writes.
+    Fenced,
+    /// The cluster is a standby, and can only be read.
+    Standby,
+    /// A node has panicked under the call.
+    Panicked,
+    /// An update has ended before its api node sent a change to the log.
+    Unwritten {
+        /// Whether a panic has ended it, and not its time limit.
+        has_panicked: bool,
+    },
+    /// No log node has acknowledged an append in time.
+    AppendTimedOut(Box<AppendTimeout>),
+    /// A write is refused for a full disk or a quota. Nothing was written.
+    NoRoom,
+    /// A write would break the SHACL shapes.
+    Violation(Box<Violation>),
+    /// The server of a `SERVICE` or a `LOAD` is down or overloaded.
+    UpstreamFailure,
+    /// The database with this name does not exist at the version. Views know only ids, so their
+    /// refusals lack this problem.
+    MissingDatabase(Box<DatabaseName>),
 }
 
 /// How far a node is with a restore.
@@ -53,6 +76,23 @@ pub struct Restoring {
     pub total_bytes: u64,
     /// Why it does not advance.
     pub obstacle: Option<String>,
+}
+
+/// What is known about an append that was not acknowledged in time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppendTimeout {
+    /// Why the last log node has refused the stream of appends.
+    pub last_refusal: Option<String>,
+}
+
+impl AppendTimeout {
+    /// The sentence for people. `meaning` says what the timeout means for the caller.
+    pub fn explain(&self, meaning: &str) -> String {
+        match &self.last_refusal {
+            Some(why) => format!("{meaning}. The last log node: {why}"),
+            None => meaning.to_owned(),
+        }
+    }
 }
 
 /// A warning of a node, or an error that a report passes on.
@@ -99,7 +139,7 @@ impl From<CallError> for Complaint {
 impl Serialize for Complaint {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if previous_release::is_reader() {
-            return serializer.serialize_str(&self.message);
+            return serializer.serialize_str(&previous_release::sentence_of(self));
         }
         let problem = self.problem.as_ref().map(codec::encode).unwrap_or_default();
         let head = codec::encode(&(TYPED, Bytes::from(problem)));
@@ -109,15 +149,32 @@ impl Serialize for Complaint {
 
 impl<'de> Deserialize<'de> for Complaint {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Complaint, D::Error> {
+        Ok(match Received::deserialize(deserializer)? {
+            Received::Typed(complaint) => complaint,
+            Received::Plain(message) => {
+                Complaint { problem: previous_release::problem_in(&message), message }
+            }
+        })
+    }
+}
+
+/// A complaint as it has arrived.
+pub(crate) enum Received {
+    Typed(Complaint),
+    /// A sentence of the previous release.
+    Plain(String),
+}
+
+impl<'de> Deserialize<'de> for Received {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Received, D::Error> {
         let bytes = Bytes::deserialize(deserializer)?;
-        let text = |bytes| str::from_utf8(bytes).map_err(D::Error::custom);
+        let text = |bytes| str::from_utf8(bytes).map(str::to_owned).map_err(D::Error::custom);
         let Some(typed) = bytes.strip_prefix(&[TYPED]) else {
-            let message = text(&bytes)?;
-            let problem = previous_release::problem_in(message);
-            return Ok(Complaint { message: message.to_owned(), problem });
+            return text(&bytes).map(Received::Plain);
         };
         let (problem, message) = codec::take::<Bytes>(typed).map_err(D::Error::custom)?;
-        Ok(Complaint { message: text(message)?.to_owned(), problem: codec::decode(&problem).ok() })
+        let problem = codec::decode(&problem).ok();
+        Ok(Received::Typed(Complaint { message: text(message)?, problem }))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Reports of SHACL validations, and the error of a write that would break the shapes.
 
-use crate::{CallError, Code, Term, codec};
-use base64::prelude::{BASE64_STANDARD, Engine};
+use crate::{CallError, Code, Problem, Term};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,9 +12,6 @@ pub const SKIPPED: &str = "urn:beam:skipped";
 /// A validation ends with so many results.
 pub const RESULTS_MAX: usize = 100_000;
 
-/// Errors have only a message, and older clients know no further code. So this separates the
-/// encoded report from the text for people.
-const REPORT_MARK: &str = "\nreport: ";
 /// The results that the text for people names.
 const RESULTS_SHOWN: usize = 5;
 /// The lines that it has for one result with its details.
@@ -186,8 +182,7 @@ pub fn shown(term: &Term) -> String {
 
 /// Why a write was refused by the shapes of the database.
 ///
-/// An error with the code `Rejected` carries this value in its last line: `report: `, and then the
-/// postcard in Base64.
+/// An error with the code `Rejected` carries this value as its [`Problem`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The first results.
@@ -200,9 +195,12 @@ pub struct Violation {
 impl Violation {
     /// The violation that an error stands for.
     pub fn of(error: &CallError) -> Option<Violation> {
-        let (_, encoded) =
-            error.message.rsplit_once(REPORT_MARK).filter(|_| error.code == Code::Rejected)?;
-        codec::decode(&BASE64_STANDARD.decode(encoded).ok()?).ok()
+        match &error.problem {
+            Some(Problem::Violation(violation)) if error.code == Code::Rejected => {
+                Some(Violation::clone(violation))
+            }
+            _ => None,
+        }
     }
 
     /// Drops all that [`Violation::restricted`] does not have.
@@ -213,13 +211,8 @@ impl Violation {
 
 impl From<Violation> for CallError {
     fn from(violation: Violation) -> CallError {
-        CallError::never(
-            Code::Rejected,
-            format!(
-                "{violation}{REPORT_MARK}{}",
-                BASE64_STANDARD.encode(codec::encode(&violation))
-            ),
-        )
+        CallError::never(Code::Rejected, violation.to_string())
+            .with_problem(Problem::Violation(violation.into()))
     }
 }
 

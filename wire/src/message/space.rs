@@ -2,7 +2,8 @@
 
 use super::view::Served;
 use crate::ids::{LogIndex, TransactionId};
-use crate::{CallError, Code, DatabaseId};
+use crate::previous_release::NO_ROOM;
+use crate::{CallError, Code, DatabaseId, Problem};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -12,18 +13,14 @@ pub const ABANDONED_AFTER: Duration = Duration::from_secs(240);
 /// A writer that pauses keeps its parts by appending an empty one this often.
 pub const RENEW_EVERY: Duration = Duration::from_secs(60);
 
-/// How the message of a write begins that is refused for a full disk or a quota. Nothing was
-/// written.
-const NO_ROOM: &str = "insufficient storage";
-
-/// The refusal of a write that inserts facts.
+/// The refusal of a write that inserts facts, for a full disk or a quota.
 pub fn no_room(why: impl std::fmt::Display) -> CallError {
-    CallError::never(Code::Storage, format!("{NO_ROOM}: {why}"))
+    CallError::never(Code::Storage, format!("{NO_ROOM}: {why}")).with_problem(Problem::NoRoom)
 }
 
-/// Whether an error with this code and message is [`no_room`].
-pub fn is_no_room(code: Code, message: &str) -> bool {
-    code == Code::Storage && message.contains(NO_ROOM)
+/// Whether an error is [`no_room`].
+pub fn is_no_room(error: &CallError) -> bool {
+    error.code == Code::Storage && error.is(&Problem::NoRoom)
 }
 
 /// Returns the room on the disks of a node.

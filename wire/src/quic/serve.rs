@@ -478,10 +478,12 @@ async fn end(env: &Env, mut writer: FrameWriter, outcome: Result<(), CallError>)
     }
 }
 
-/// The maximum size of an error message. Longer ones are truncated.
+/// The maximum size of an error's message, and of its problem. A longer message is truncated, and a
+/// larger problem is dropped.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 fn short(mut e: CallError) -> CallError {
+    e.problem.take_if(|problem| crate::codec::encode(&*problem).len() > MESSAGE_BYTES_MAX);
     if e.message.len() > MESSAGE_BYTES_MAX {
         let cut =
             (0..=MESSAGE_BYTES_MAX).rev().find(|i| e.message.is_char_boundary(*i)).unwrap_or(0);

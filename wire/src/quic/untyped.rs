@@ -37,8 +37,6 @@ pub struct Replies {
     reader: FrameReader,
     /// The last frame was received, or an error occurred.
     is_over: bool,
-    /// The request exceeds the limit of earlier releases.
-    is_long: bool,
     clock: Deadline,
     translate: Option<TranslateReply>,
     /// The further replies into which one was translated.
@@ -64,14 +62,8 @@ pub(super) async fn open(
     let is_long = items.writer.push_open(&header, &request.bytes())? > FRAME_BYTES_MAX;
     drop(request);
     let reader = FrameReader::of_replies(receive);
-    let mut replies = Replies {
-        reader,
-        is_over: false,
-        is_long,
-        clock,
-        translate,
-        translated: Default::default(),
-    };
+    let mut replies =
+        Replies { reader, is_over: false, clock, translate, translated: Default::default() };
 
     let sending = match after {
         AfterRequest::Items => items.flush(),
@@ -143,9 +135,6 @@ impl Replies {
                     None => return Ok(Some(payload)),
                 },
                 (Tag::Done, payload) => return Ok(frame::read(&payload).map(|()| None)?),
-                (Tag::Error, payload) if self.is_long => {
-                    return Err(refusal_of_long(frame::read(&payload)?));
-                }
                 (Tag::Error, payload) => return Err(frame::read(&payload)?),
                 (found, _) => return Err(FrameError::Unexpected { found }.into()),
             }
@@ -166,17 +155,6 @@ impl Drop for Replies {
             self.reader.stop(reason::CANCELLED)
         }
     }
-}
-
-/// Earlier releases refuse a long text as too large a frame. That is a call which they don't
-/// support, and other nodes may.
-fn refusal_of_long(error: CallError) -> CallError {
-    let is_of_frame = error.message.starts_with("a frame of ")
-        && error.message.ends_with(" the limit of 1048576");
-    if error.code == Code::TooLarge && is_of_frame {
-        return CallError::never(Code::UnknownKind, "its release takes texts of at most 1 MiB");
-    }
-    error
 }
 
 /// The deadline of a call, with its clock.

@@ -86,13 +86,6 @@ impl Service for Echo {
                 let _running = Running::new(&seen);
                 std::future::pending().await
             }),
-            // What earlier releases say about a long text.
-            Kind::ApiRead => Box::pin(async move {
-                Err(CallError::never(
-                    Code::TooLarge,
-                    "a frame of 2097190 bytes exceeds the limit of 1048576",
-                ))
-            }),
             Kind::ViewVerdict => Box::pin(async move {
                 let _handle = call.open::<ViewVerdict>()?;
                 panic!("as asked")

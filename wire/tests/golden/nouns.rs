@@ -7,6 +7,8 @@ use beam_wire::command::{AccessPath, Bulk, Command, FactRef, NewEpoch, Part, Pie
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::identity::{ClientRole, Identity, Role};
 use beam_wire::message::Kind;
+use beam_wire::previous_release::Release;
+use beam_wire::problem::{AppendTimeout, Restoring};
 use beam_wire::*;
 
 pub fn nouns(samples: &mut Samples) {
@@ -20,6 +22,7 @@ pub fn nouns(samples: &mut Samples) {
         samples.add(&format!("{code:?}"), code);
     }
     samples.add("not-leader", call_error());
+    problems(samples);
     samples.add("never", Retry::Never);
     samples.add("later", Retry::Later { after_ms: 300 });
     samples.add("elsewhere", Retry::Elsewhere);
@@ -121,4 +124,45 @@ fn bulk() -> Bulk {
         clears: vec![GraphPattern::Default, GraphPattern::AnyNamed],
         parts,
     }
+}
+
+fn problems(samples: &mut Samples) {
+    let restoring = Restoring {
+        role: Role::View,
+        done_bytes: 5,
+        total_bytes: 2048,
+        obstacle: Some("no log".into()),
+    };
+    let timeout = AppendTimeout { last_refusal: Some("busy".into()) };
+    let triples = vec![["x:s", "x:p", "x:o"].map(|iri| Term::Iri(iri.into()))];
+    let report = shacl::ValidationReport { triples };
+    let violation = shacl::Violation { report, restricted: Default::default() };
+    let problems = [
+        ("silent", Problem::Silent),
+        ("restoring", Problem::Restoring(restoring.into())),
+        ("damaged-log", Problem::DamagedLog),
+        ("damaged-segment", Problem::DamagedSegment),
+        ("failing-log-disk", Problem::FailingLogDisk),
+        ("older-disk", Problem::OlderDisk),
+        ("stalled-leader", Problem::StalledLeader),
+        ("no-address", Problem::NoAddress),
+        ("fenced", Problem::Fenced),
+        ("standby", Problem::Standby),
+        ("panicked", Problem::Panicked),
+        ("unwritten", Problem::Unwritten { has_panicked: true }),
+        ("append-timed-out", Problem::AppendTimedOut(timeout.into())),
+        ("no-room", Problem::NoRoom),
+        ("violation", Problem::Violation(violation.into())),
+        ("upstream-failure", Problem::UpstreamFailure),
+        ("missing-database", Problem::MissingDatabase(Box::new("shop".parse().unwrap()))),
+    ];
+    for (name, problem) in problems {
+        samples.add(name, problem);
+    }
+
+    Release::Current.encoding(|| {
+        let full = CallError::never(Code::Storage, "full").with_problem(Problem::NoRoom);
+        samples.add("typed", full);
+        samples.add("typed-without-problem", call_error());
+    });
 }

@@ -121,11 +121,7 @@ pub fn genesis() -> Genesis {
 }
 
 pub fn call_error() -> CallError {
-    CallError {
-        code: Code::NotLeader,
-        message: "log-va leads".into(),
-        retry: Retry::At(name("log-va")),
-    }
+    CallError::new(Code::NotLeader, Retry::At(name("log-va")), "log-va leads")
 }
 
 pub fn log_info() -> LogInfoReply {

@@ -21,6 +21,12 @@ pub const FACT_BYTES_MAX: usize = (48 << 20) + (64 << 10);
 pub const SHORT_FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
 
 const OUTSIDE_OF_PARTS: &str = "bytes of a fact outside of a part";
+const BYTES_OF_FACT: &str = "bytes in one fact";
+const BYTES_OF_TERM: &str = "bytes in one term";
+const BYTES_OF_PIECE: &str = "bytes in one piece";
+const PIECES_OF_PART: &str = "pieces in one part";
+/// The quantities that do not shrink when a transaction is split.
+const INDIVISIBLE: [&str; 4] = [BYTES_OF_FACT, BYTES_OF_TERM, BYTES_OF_PIECE, PIECES_OF_PART];
 
 /// A transaction exceeds a size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,14 +44,14 @@ impl TooLarge {
     /// Whether the transaction fits if it is split, or written in several entries. That does not
     /// help if a single fact or term is too large.
     pub fn can_be_split(&self) -> bool {
-        !self.what.contains(" in one ")
+        !INDIVISIBLE.contains(&self.what)
     }
 }
 
 fn advice(what: &str) -> &'static str {
     match what {
         OUTSIDE_OF_PARTS => "; write it in a part of a large transaction",
-        _ if what.contains(" in one ") => "",
+        _ if INDIVISIBLE.contains(&what) => "",
         _ => "; split it into smaller transactions",
     }
 }
@@ -106,7 +112,7 @@ impl Piece {
     /// # Errors
     /// If it is larger than an entry.
     pub fn check_size(&self) -> Result<(), TooLarge> {
-        within("bytes in one piece", self.bytes.len(), BODY_BYTES_MAX)
+        within(BYTES_OF_PIECE, self.bytes.len(), BODY_BYTES_MAX)
     }
 }
 
@@ -118,7 +124,7 @@ impl Bulk {
     pub fn check_size(&self) -> Result<(), TooLarge> {
         self.parts
             .iter()
-            .try_for_each(|pieces| within("pieces in one part", pieces.len(), PIECES_MAX))?;
+            .try_for_each(|pieces| within(PIECES_OF_PART, pieces.len(), PIECES_MAX))?;
         self.transact.check_size()
     }
 }
@@ -134,8 +140,8 @@ fn triple_terms(term: &Term) -> usize {
 fn check_terms(terms: &[Term], inserts: &[FactRef]) -> Result<usize, TooLarge> {
     within("triple terms", terms.iter().map(triple_terms).sum(), TRIPLE_TERMS_MAX)?;
     let [fact, term] = longest_bytes(terms, inserts);
-    within("bytes in one fact", fact, FACT_BYTES_MAX)?;
-    within("bytes in one term", term, FACT_BYTES_MAX)?;
+    within(BYTES_OF_FACT, fact, FACT_BYTES_MAX)?;
+    within(BYTES_OF_TERM, term, FACT_BYTES_MAX)?;
     Ok(fact.max(term))
 }
 

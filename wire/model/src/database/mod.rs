@@ -83,7 +83,13 @@ impl DatabaseName {
             "there is no database `{self}`: `beam database list` shows the databases that you may \
              use"
         );
+        self.missing(message)
+    }
+
+    /// The error for a database that a version does not have. The message names the database.
+    pub fn missing(&self, message: String) -> CallError {
         CallError::never(Code::NoDatabase, message)
+            .with_problem(crate::Problem::MissingDatabase(self.clone().into()))
     }
 }
 
