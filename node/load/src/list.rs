@@ -115,6 +115,7 @@ mod tests {
             column: Some(17),
             message: "invalid\n".into(),
             skipped: Some(skipped.into()),
+            is_incomplete: false,
         };
         assert_eq!(List::new(None, &home.path().join(SKIPPED)).finish().unwrap(), None);
         for name in [SKIPPED, "beam-skipped-2.txt"] {

@@ -25,7 +25,6 @@ use lines::{Lines, SomeLines};
 pub use odd_terms::{OddTerms, Repairs};
 pub use progress::{OtherMembers, Progress};
 pub(crate) use source::Source;
-pub use star::MAY_BE_STAR;
 use star::{Links, Quotations};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -44,6 +43,7 @@ mod documents;
 mod encoding;
 mod jsonld;
 mod labels;
+mod library_errors;
 pub(crate) mod lines;
 mod nesting;
 mod odd_terms;
@@ -96,6 +96,8 @@ pub struct ReadError {
     /// The invalid part of the text, which may be empty, if reading can go on after it. `None` if
     /// it can't.
     pub skipped: Option<String>,
+    /// Whether a patch ends too early, so that more bytes may cure the error.
+    pub is_incomplete: bool,
 }
 
 impl ReadError {
@@ -359,7 +361,14 @@ pub fn file_name(path: &Path) -> String {
 }
 
 fn failure(file: &str, message: String) -> ReadError {
-    ReadError { file: file.into(), line: None, column: None, message, skipped: None }
+    ReadError {
+        file: file.into(),
+        line: None,
+        column: None,
+        message,
+        skipped: None,
+        is_incomplete: false,
+    }
 }
 
 /// Parses a text in parts.
@@ -384,6 +393,15 @@ struct Invalid {
     place: Option<LineAndColumn>,
     message: String,
     fate: Fate,
+    cause: Option<Cause>,
+}
+
+/// The causes of an invalid text on which its advice depends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    NotUtf8,
+    /// Turtle has braces, as graphs and the formulas of N3 have.
+    Braces,
 }
 
 /// What becomes of an invalid text.
@@ -399,24 +417,32 @@ enum Fate {
 
 impl Invalid {
     fn fatal(place: Option<LineAndColumn>, message: String) -> Invalid {
-        Invalid { place, message, fate: Fate::Fatal }
+        Invalid { place, message, fate: Fate::Fatal, cause: None }
     }
 
     fn part(place: LineAndColumn, message: String, text: &[u8]) -> Invalid {
-        Invalid {
-            place: Some(place),
-            message,
-            fate: Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned()),
-        }
+        let fate = Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned());
+        Invalid { place: Some(place), message, fate, cause: None }.in_text(text)
     }
 
     /// For a part whose text is of no use to the user.
     fn skippable(place: Option<LineAndColumn>, message: String) -> Invalid {
-        Invalid { place, message, fate: Fate::Skippable(String::new()) }
+        Invalid { place, message, fate: Fate::Skippable(String::new()), cause: None }
     }
 
     fn repaired(place: Option<LineAndColumn>, message: String) -> Invalid {
-        Invalid { place, message, fate: Fate::Repaired }
+        Invalid { place, message, fate: Fate::Repaired, cause: None }
+    }
+
+    fn because(self, cause: Cause) -> Invalid {
+        Invalid { cause: Some(cause), ..self }
+    }
+
+    /// Notes whether a parser has failed at the encoding of this text.
+    fn in_text(self, text: &[u8]) -> Invalid {
+        let is_not_utf_8 =
+            library_errors::is_about_utf_8(&self.message) && str::from_utf8(text).is_err();
+        if is_not_utf_8 { self.because(Cause::NotUtf8) } else { self }
     }
 
     /// The memory of its strings.
@@ -506,14 +532,6 @@ fn too_large(part: &str, sizes: &Sizes) -> String {
 /// The beginning of a part that is too large to be reported whole.
 fn excerpt(part: &[u8]) -> &[u8] {
     &part[..EXCERPT_BYTES.min(part.len())]
-}
-
-/// The library's message without the position at its beginning, which is written in another way.
-fn without_place(error: &str) -> &str {
-    match error.strip_prefix("Parser error ").and_then(|rest| rest.split_once(": ")) {
-        Some((_, message)) => message,
-        None => error,
-    }
 }
 
 impl Quads {

@@ -68,10 +68,7 @@ struct Decompressed {
 impl Read for Decompressed {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         self.text.read(into).map_err(|error| {
-            // The errors of Zstandard have no kinds.
-            if error.kind() != io::ErrorKind::OutOfMemory
-                && !error.to_string().contains("too much memory")
-            {
+            if !super::library_errors::is_out_of_memory(&error) {
                 return error;
             }
             self.allowance.note_exceeded();

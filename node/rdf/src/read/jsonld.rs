@@ -211,7 +211,7 @@ impl Parser for JsonLd {
         let is_first = self.input.take().map(|input| self.read_text(input)).transpose()?.is_some();
         self.next_part(is_first).map_err(|fault| match fault {
             Fault::Invalid(at, message) | Fault::Fatal(Some(at), message) => {
-                Invalid::fatal(Some(self.place(at)), message)
+                Invalid::fatal(Some(self.place(at)), message).in_text(&self.text)
             }
             Fault::Fatal(None, message) => Invalid::fatal(None, message),
             Fault::Excess(excess) => {

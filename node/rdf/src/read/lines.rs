@@ -331,19 +331,11 @@ pub(super) fn parse_line(
             Ok(quad) => quads.push(check(quad, sizes).map_err(|message| (1, message))?),
             Err(error) => {
                 let column = error.location().map_or(1, |at| at.start.column + 1);
-                return Err((column, message(&error.to_string())));
+                return Err((column, super::library_errors::of_line(&error.to_string())));
             }
         }
     }
     Ok(quads)
-}
-
-/// Says what is wrong with a line where the library would speak of the file.
-fn message(error: &str) -> String {
-    match super::without_place(error) {
-        "Unexpected end of file" | "Unexpected end" => "the line ends within the fact".into(),
-        message => message.into(),
-    }
 }
 
 /// The lines, each with its end: `\n`, `\r\n` or `\r`.

@@ -65,7 +65,7 @@ pub fn is_plain(first: &[u8]) -> bool {
 pub fn is_cut_off(input: impl Read + Send + 'static, error: &ReadError) -> bool {
     let (first, input) = compression::peek_until_error(input, compression::MAGIC_BYTES);
     if Compression::of_bytes(&first).is_none() {
-        return error.message.contains("incomplete");
+        return error.is_incomplete;
     }
     let text = compression::decompressed(input, &Allowance::of_file());
     let copied = text.and_then(|mut text| io::copy(&mut text, &mut io::sink()));
@@ -239,7 +239,7 @@ impl PatchReader {
             let message = format!(
                 "the patch is incomplete: it has no transaction, from `{BEGIN}` to `{COMMIT}`"
             );
-            return Err(failure(&self.file, message));
+            return Err(ReadError { is_incomplete: true, ..failure(&self.file, message) });
         }
         Ok(())
     }
@@ -280,16 +280,16 @@ impl PatchReader {
             Ok(Ending::Kept | Ending::Aborted) => Ok(Block::Complete),
             Ok(Ending::NoBlock) => Ok(Block::End),
             Err(Stop::Ended) => {
-                Ok(Block::Unfinished(self.error(self.tokens.line_number(), incomplete(within))))
+                let error = self.error(self.tokens.line_number(), incomplete(within));
+                Ok(Block::Unfinished(ReadError { is_incomplete: true, ..error }))
             }
             Err(Stop::Unreadable(message)) => Err(self.error(self.tokens.line_number(), message)),
             Err(Stop::Invalid(message))
                 if self.tokens.is_cut_off() && matches!(within, Within::Transaction(_)) =>
             {
-                Err(self.error(
-                    self.row_line,
-                    format!("{message}. The patch may be incomplete: it ends on this line"),
-                ))
+                let message =
+                    format!("{message}. The patch may be incomplete: it ends on this line");
+                Err(ReadError { is_incomplete: true, ..self.error(self.row_line, message) })
             }
             Err(Stop::Invalid(message)) => Err(self.error(self.row_line, message)),
             Err(Stop::Skippable(message)) => Err(ReadError {

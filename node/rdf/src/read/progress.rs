@@ -36,6 +36,7 @@ struct Inner {
     has_relative_iris: AtomicBool,
     is_only_context: AtomicBool,
     is_no_rdf: AtomicBool,
+    may_be_star: AtomicBool,
     prefixes: Mutex<BTreeMap<String, String>>,
     undefined_keys: Mutex<BTreeSet<String>>,
     warnings: Mutex<BTreeSet<String>>,
@@ -70,6 +71,11 @@ impl Progress {
         locked(&self.0.warnings).iter().cloned().collect()
     }
 
+    /// Whether the file was read as RDF 1.2, but looks like RDF-star. A warning says so, too.
+    pub fn may_be_star(&self) -> bool {
+        self.0.may_be_star.load(Relaxed)
+    }
+
     /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand
     /// for an empty graph.
     pub fn is_only_context(&self) -> bool {
@@ -84,6 +90,10 @@ impl Progress {
     /// Whether the file was refused because it is something else, and not because it is damaged.
     pub(super) fn is_no_rdf(&self) -> bool {
         self.0.is_no_rdf.load(Relaxed)
+    }
+
+    pub(super) fn found_possible_star(&self) {
+        self.0.may_be_star.store(true, Relaxed);
     }
 
     pub(super) fn found_no_rdf(&self) {

@@ -248,7 +248,7 @@ impl RdfJson {
             Ok(JsonEvent::Number(_) | JsonEvent::Boolean(_)) => {
                 return Err(self.fatal("RDF/JSON has strings, and no numbers or booleans".into()));
             }
-            Err(error) => return Err(self.fatal(error.message().to_owned())),
+            Err(error) => return Err(self.fatal(error.message().to_owned()).in_text(&self.text)),
         }))
     }
 

@@ -1,7 +1,9 @@
 //! What all parts of one file share, on whichever thread they are parsed.
 
 use super::labels::Labels;
-use super::{Fate, Invalid, OddTerms, Quad, ReadError, Repairs, check_size, failure};
+use super::{
+    Cause, Fate, Invalid, OddTerms, Quad, ReadError, Repairs, check_size, failure, library_errors,
+};
 use crate::star;
 use crate::tdb2::Literals;
 use beam_wire::Term;
@@ -97,21 +99,21 @@ impl Source {
         }
     }
 
-    pub(super) fn error(&self, Invalid { place, mut message, fate }: Invalid) -> ReadError {
+    pub(super) fn error(&self, Invalid { place, mut message, fate, cause }: Invalid) -> ReadError {
         let skipped = if let Fate::Skippable(text) = fate { Some(text) } else { None };
-        if self.lacks_base && message.ends_with("No scheme found in an absolute IRI") {
+        if self.lacks_base && library_errors::is_about_relative_iri(&message) {
             message += ": add --base IRI, which relative IRIs are relative to";
         }
-        if message.contains("UTF-8") && !message.starts_with("the context") {
+        if cause == Some(Cause::NotUtf8) {
             message = format!(
                 "this is not UTF-8: name the encoding, for example {}",
                 self.encoding_example
             );
         }
-        if self.is_n3 && skipped.is_some() && !message.contains("N3") {
+        if self.is_n3 && skipped.is_some() && cause != Some(Cause::Braces) {
             message += " (Beam reads only the part of N3 that is Turtle)";
         }
         let (line, column) = (place.map(|place| place.line), place.map(|place| place.column));
-        ReadError { file: self.file.clone(), line, column, message, skipped }
+        ReadError { line, column, skipped, ..failure(&self.file, message) }
     }
 }

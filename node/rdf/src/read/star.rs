@@ -13,9 +13,10 @@ use xxhash_rust::xxh3::xxh3_128;
 const LINKS_MAX: usize = 1 << 16;
 
 /// The warning for Turtle whose meaning depends on how it is read.
-pub const MAY_BE_STAR: &str = "each `<< … >>` of the same triple has got a reifier of its own, as \
-                               RDF 1.2 says. If the data is RDF-star, as from Fuseki 4, RDF4J or \
-                               GraphDB, revert the load, and repeat it with the option rdf-star";
+pub(super) const MAY_BE_STAR: &str = "each `<< … >>` of the same triple has got a reifier of its \
+                                      own, as RDF 1.2 says. If the data is RDF-star, as from \
+                                      Fuseki 4, RDF4J or GraphDB, revert the load, and repeat it \
+                                      with the option rdf-star";
 
 /// Turns the unnamed reifiers that the parser of Turtle makes for `<< … >>` and `{| … |}` into
 /// those of quoted triples.

@@ -181,6 +181,17 @@ fn faults_have_their_place() {
 }
 
 #[test]
+fn only_invalid_bytes_are_blamed_on_the_encoding() {
+    let json = quads(*b"{\"@id\": \"x:s\", \"x:p\": \"caf\xe9\"}", Format::JsonLd).unwrap_err();
+    assert!(json.message.contains("--encoding windows-1252"), "{json}");
+    let xml = quads(*b"<rdf:RDF xmlns:rdf=\"caf\xe9\"/>", Format::RdfXml).unwrap_err();
+    assert!(xml.message.contains("--encoding windows-1252"), "{xml}");
+
+    let prefix = quads("UTF-8:s <x:p> 1 .", Format::Turtle).unwrap_err();
+    assert!(prefix.message.contains("prefix UTF-8"), "{prefix}");
+}
+
+#[test]
 fn other_encodings_must_be_named() {
     let bytes = b"<x:s> <x:p> \"caf\xe9\" .\n";
     for format in [Format::NTriples, Format::Turtle] {

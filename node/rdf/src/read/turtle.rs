@@ -267,7 +267,13 @@ impl Turtle {
                 } else {
                     ""
                 };
-                vec![Err(Invalid::part(place, format!("{message}{skipped}"), text))]
+                let invalid = Invalid::part(place, format!("{message}{skipped}"), text);
+                let has_stray_braces = part.has_braces && !self.has_graphs;
+                vec![Err(if has_stray_braces {
+                    invalid.because(super::Cause::Braces)
+                } else {
+                    invalid
+                })]
             }
         };
         if let Some(context) = aside.context {
@@ -287,6 +293,7 @@ impl Turtle {
             && star::repeats_a_triple(quads.iter())
         {
             self.progress.warn(star::MAY_BE_STAR.into());
+            self.progress.found_possible_star();
             self.may_be_star = false;
         }
     }

@@ -478,8 +478,9 @@ fn set_default(
                 return invalid(
                     json.at,
                     format!(
-                        "the @base {:?} is relative: No scheme found in an absolute IRI",
-                        beginning(&base)
+                        "the @base {:?} is relative: {}",
+                        beginning(&base),
+                        crate::read::library_errors::NO_SCHEME
                     ),
                 );
             }

@@ -208,6 +208,22 @@ fn invalid_rows_are_skipped_only_if_their_end_is_known() {
 }
 
 #[test]
+fn a_patch_in_utf_16_is_cut_off_only_if_it_ends_early() {
+    let table = [
+        ("# nothing yet\n", true),
+        ("TX .\nA <x:s> <x:p> <x:o> .\n", true),
+        ("TX .\nA <x:s> <x:", true),
+        ("TX .\nA incomplete:s <x:p> <x:o> .\nTC .\n", false),
+    ];
+    for (patch, expected) in table {
+        let marked = format!("\u{feff}{patch}");
+        let bytes = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+        let error = read(&bytes[..]).unwrap_err();
+        assert_eq!(is_cut_off(Cursor::new(bytes), &error), expected, "{error}");
+    }
+}
+
+#[test]
 fn a_compressed_patch_is_cut_off_only_if_its_stream_is() {
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     io::Write::write_all(&mut gzip, b"TX .\noops\nTC .\n").unwrap();

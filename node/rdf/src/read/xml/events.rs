@@ -187,7 +187,8 @@ impl Events {
             return Err(Invalid::fatal(
                 Some(self.place().at(self.text.bytes(), valid)),
                 "this is not UTF-8".into(),
-            ));
+            )
+            .because(crate::read::Cause::NotUtf8));
         };
         self.written.push_str(token);
         self.token_bytes = length;
