@@ -13,6 +13,7 @@ use crate::answer::Answer;
 use crate::bulk::BulkTransaction;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::internal::ClientErrorInternals;
 use crate::statement::Statement;
 use beam_wire::database::DatabaseName;
 use beam_wire::own::own_statement;
@@ -395,5 +396,6 @@ fn governs_validation(quad: &Quad) -> bool {
 /// The error of a copy that could not leave its target as it was.
 fn with_consequence(consequence: &str, cause: &ClientError) -> ClientError {
     let code = cause.code().unwrap_or(Code::Unavailable);
-    ClientError::Database(CallError::never(code, format!("{consequence}: {cause}")))
+    let error = CallError::never(code, format!("{consequence}: {cause}"));
+    ClientError::Database(CallError { problem: cause.problem().cloned(), ..error })
 }

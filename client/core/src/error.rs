@@ -14,7 +14,7 @@ use beam_wire::settings::PrefixError;
 use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::text::TextTooLong;
-use beam_wire::{CallError, Code, Name, TransactionId, Version};
+use beam_wire::{CallError, Code, Name, Problem, TransactionId, Version};
 use std::time::Duration;
 
 /// The error of a call.
@@ -370,6 +370,19 @@ impl ClientError {
 /// Methods of [`ClientError`] that are not part of the SDK.
 #[easy_ext::ext(ClientErrorInternals)]
 pub impl ClientError {
+    /// The problem of the error that [`ClientError::code`] is taken from.
+    fn problem(&self) -> Option<&Problem> {
+        match self {
+            ClientError::Refused { error, .. }
+            | ClientError::EpochChanged { error, .. }
+            | ClientError::BrokenOff { error, .. }
+            | ClientError::Conflicts { error, .. }
+            | ClientError::Database(error) => error.problem.as_ref(),
+            ClientError::Unavailable { last, .. } => last.as_ref()?.1.problem.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Whether a working cluster has refused a write for its facts.
     fn is_refusal(&self) -> bool {
         matches!(self, ClientError::Violation(_))

@@ -7,7 +7,7 @@ use crate::admit::Limit;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::ownership::DetailedBackups;
-use beam_wire::{CallError, Code, Version};
+use beam_wire::{CallError, Code, Retry, Version};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -65,7 +65,7 @@ impl BackupCalls {
         self.log
             .backup_details(deadline)
             .await
-            .map_err(|error| CallError::never(error.code, error.message))
+            .map_err(|error| CallError { retry: Retry::Never, ..error })
     }
 
     /// The caller is to get the reason, and not only its own timeout.

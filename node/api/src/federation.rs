@@ -5,15 +5,14 @@
 
 use crate::admit::{Turn, Turns};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
-use beam_engine::{
-    Held, Memory, QueryError, Select, Selected, Solutions, UPSTREAM_FAILURE, Variable,
-};
+use beam_engine::{Held, Memory, QueryError, Select, Selected, Solutions, Variable};
 use beam_rdf::read::{Allowance, Quad};
 use beam_rdf::solutions::{self, Document};
 use beam_web::{Method, Query, Response, Web, WebError, listed};
 use beam_wire::env::Env;
+use beam_wire::previous_release::UPSTREAM_FAILURE;
 use beam_wire::topology::{Federation, LiveTopology};
-use beam_wire::{CallError, Code, Name, Term};
+use beam_wire::{CallError, Code, Name, Problem, Term};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::collections::BTreeSet;
@@ -392,7 +391,10 @@ async fn in_parts<T: Send + 'static>(
 fn refusal(error: WebError) -> QueryError {
     match error {
         WebError::Refused(why) => QueryError::Unsupported(why),
-        WebError::Unavailable { why, .. } => failure(format!("{why}. {UPSTREAM_FAILURE}")),
+        WebError::Unavailable { why, .. } => {
+            let error = CallError::never(Code::Rejected, format!("{why}. {UPSTREAM_FAILURE}"));
+            error.with_problem(Problem::UpstreamFailure).into()
+        }
         WebError::Failed(why) | WebError::WrongMethod(why) | WebError::TooLarge(why) => {
             failure(why)
         }

@@ -29,7 +29,6 @@ use beam_remote::view::Asking;
 use beam_wire::command::{Bulk, Command, FORMAT, FactRef, Transact, Verdict};
 use beam_wire::database::{Envelope, bare};
 use beam_wire::env::Env;
-use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::{Entries, Entry, Place};
@@ -159,7 +158,7 @@ impl Watches {
         }
         let message =
             format!("database `{}` was dropped at version {at}", self.sources.database.name);
-        Err(CallError::never(Code::NoDatabase, message))
+        Err(self.sources.database.name.missing(message))
     }
 
     /// What each entry of a run has changed, without those that changed nothing.
@@ -233,7 +232,7 @@ fn only(fact: &Fact) -> Pattern {
 fn recovered(reached: Version) -> CallError {
     let message =
         format!("the database was recovered or restored after {reached}: watch again from there");
-    CallError { code: Code::Unavailable, message, retry: Retry::Later { after_ms: 500 } }
+    CallError::later(Code::Unavailable, 500, message)
 }
 
 /// Entries that the log has truncated, or whose verdicts are no longer known, cannot be watched.

@@ -22,7 +22,7 @@ use beam_wire::message::Kind;
 use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::database::{InDatabase, ViewDatabases};
 use beam_wire::message::view::{Erased, ViewErase};
-use beam_wire::{CallError, Code, LogIndex, Name, Version};
+use beam_wire::{CallError, Code, LogIndex, Name, Problem, Version};
 use futures::StreamExt;
 use futures::future::try_join_all;
 use std::collections::BTreeMap;
@@ -201,7 +201,7 @@ async fn carry_out(
 }
 
 fn not_appended(why: CallError) -> CallError {
-    if why.code == Code::Unsupported && why.message.contains("standby") {
+    if why.code == Code::Unsupported && why.is(&Problem::Standby) {
         let message = "a standby applies the erasures of its backup: run `beam erase` at the \
                        cluster that it follows";
         return CallError::never(why.code, message);

@@ -91,7 +91,7 @@ pub use limits::reads::{Clears, Conflicts, Reads};
 pub use limits::rights::{Rights, graph_name, includes};
 pub use limits::spill::ScratchSpace;
 pub use limits::unusable::UnusableValues;
-pub use limits::web::{Select, Selected, Solutions, UPSTREAM_FAILURE, Web};
+pub use limits::web::{Select, Selected, Solutions, Web};
 pub use limits::{DefaultGraph, Limits, MEMORY_BYTES, Resources, Settings};
 pub use operators::fragment::{ALL_ID_PREFIXES, centres_of, id_prefix};
 pub use operators::traversal::TRANSITIONS_MAX;

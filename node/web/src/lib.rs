@@ -8,8 +8,10 @@
 #![deny(missing_docs)]
 
 mod policy;
+mod tls;
 
 pub use policy::listed;
+pub use tls::TlsFault;
 
 use beam_rdf::format::Format;
 use beam_rdf::read::{Encoding, Options};

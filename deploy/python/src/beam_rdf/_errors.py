@@ -26,6 +26,7 @@ class ParseError(RequestError):
 
     line: int | None = None
     column: int | None = None
+    _reason: str | None = None
 
 
 class ViolationError(RequestError):
@@ -140,6 +141,7 @@ def from_response(url: str, status: int, body: bytes) -> BeamError:
         error = ParseError(message)
         error.line = problem["line"]
         error.column = problem.get("column")
+        error._reason = problem.get("reason")
     elif status == 502 and code is not None:
         error = ServerError(message)
     else:

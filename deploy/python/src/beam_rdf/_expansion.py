@@ -1,15 +1,12 @@
 """Adds VALUES to a SPARQL text, because the protocol binds only one term to a variable."""
 
 import contextlib
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ._errors import ParseError
 from ._outline import Operation, outline
 
-# The gateway's message for a mistake begins with its place, and ends with the lines that show it.
-_REASON = re.compile(r"(?:MALFORMED QUERY: )?(?:line \d+, column \d+: )?(.*)")
 _QUOTED_CHARACTERS = 80
 
 
@@ -60,7 +57,7 @@ class Expansion:
             raise
 
     def _relocate(self, error: ParseError, offset: int) -> None:
-        reason = _REASON.split(str(error), maxsplit=1)[1]
+        reason = error._reason or str(error)
         for addition in self._additions:
             within = offset - addition.offset
             if within < 0:

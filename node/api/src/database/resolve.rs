@@ -60,7 +60,7 @@ pub(crate) fn did_not_exist(entry: &database::Database, at: Version) -> CallErro
         "database `{}` did not exist at version {at}: it was created at version {created}",
         entry.name
     );
-    CallError::never(Code::NoDatabase, message)
+    entry.name.missing(message)
 }
 
 impl Databases {

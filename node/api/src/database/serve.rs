@@ -3,7 +3,7 @@
 use super::{Database, Databases, Wanted};
 use beam_wire::message::Call;
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code, Position};
+use beam_wire::{CallError, Code, Position, Problem};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -43,9 +43,9 @@ impl Database {
     /// not the name.
     pub fn with_name(&self, error: CallError) -> CallError {
         let name = &self.entry().name;
-        let is_unnamed =
-            error.code == Code::NoDatabase && !error.message.contains(&format!("`{name}`"));
-        if is_unnamed { name.not_found() } else { error }
+        let is_named =
+            matches!(&error.problem, Some(Problem::MissingDatabase(named)) if **named == *name);
+        if error.code == Code::NoDatabase && !is_named { name.not_found() } else { error }
     }
 }
 

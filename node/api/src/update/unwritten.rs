@@ -2,11 +2,10 @@
 //!
 //! After a timeout or a panic, a client must otherwise assume that its update may be committed.
 
-use beam_remote::log::APPEND_TIMED_OUT;
 use beam_wire::env::Env;
 use beam_wire::internal::CallErrorInternals;
 use beam_wire::internal::TasksInternals;
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, Code, Problem};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::panic::AssertUnwindSafe;
@@ -41,7 +40,12 @@ pub(crate) async fn before_writing<T>(
         let leaves_doubt =
             error.code == Code::Deadline || (error.is_panic() && error.is_retryable());
         // What such a step appends is a part, which changes nothing without its commit.
-        let message = error.message.replace(APPEND_TIMED_OUT, "the update timed out at the log");
+        let message = match &error.problem {
+            Some(Problem::AppendTimedOut(timeout)) => {
+                timeout.explain("the update timed out at the log")
+            }
+            _ => error.message.clone(),
+        };
         if leaves_doubt { CallError { message, ..error }.unwritten() } else { error }
     })
 }
@@ -49,14 +53,16 @@ pub(crate) async fn before_writing<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use beam_remote::log::APPEND_TIMED_OUT;
     use beam_wire::env::sim::SimWorld;
 
     #[test]
     fn a_part_that_times_out_is_not_said_to_commit() {
         let error = SimWorld::run(1, |world| async move {
             let env = world.env("api");
-            let step =
-                async { Err::<(), _>(CallError::elsewhere(Code::Deadline, APPEND_TIMED_OUT)) };
+            let timed_out = CallError::elsewhere(Code::Deadline, APPEND_TIMED_OUT)
+                .with_problem(Problem::AppendTimedOut(Box::default()));
+            let step = async { Err::<(), _>(timed_out) };
             before_writing(&env, env.now() + Duration::from_secs(1), Box::pin(step))
                 .await
                 .unwrap_err()

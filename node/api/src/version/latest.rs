@@ -11,7 +11,7 @@
 
 use beam_wire::env::Env;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, Version};
+use beam_wire::{CallError, Code, Retry, Version};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -82,11 +82,11 @@ impl Latest {
         let message = "the log did not report its newest version before the deadline";
         match &*lock(&self.error) {
             Some(error) if error.code == Code::NoQuorum => error.clone(),
-            Some(error) => CallError::later(
-                error.code,
-                500,
-                format!("{message}; the last attempt failed: {error}"),
-            ),
+            Some(error) => CallError {
+                message: format!("{message}; the last attempt failed: {error}"),
+                retry: Retry::Later { after_ms: 500 },
+                ..error.clone()
+            },
             None => CallError::later(Code::Deadline, 500, message),
         }
     }

@@ -9,7 +9,7 @@ use beam_wire::database::bare;
 use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SETTINGS_GRAPH;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, Term, TermId, TransactionId, Version};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -170,7 +170,7 @@ impl Writes {
                 "the transaction is in the log at {version}, but no view returned its verdict: \
                  {error}"
             );
-            CallError { code: Code::OutcomeUnknown, message, retry: Retry::Later { after_ms: 200 } }
+            CallError::later(Code::OutcomeUnknown, 200, message)
         })?;
         self.check_database(version, verdict, deadline).await?;
         Ok((version, Some(verdict)))

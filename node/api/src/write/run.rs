@@ -111,7 +111,7 @@ impl Writes {
                     next = Next::Replan;
                 }
                 (Next::Finish, mut outcome) => {
-                    if outcome.as_ref().is_err_and(|error| is_no_room(error.code, &error.message))
+                    if outcome.as_ref().is_err_and(is_no_room)
                         && let Some(written) = Box::pin(run.committed_before()).await
                     {
                         outcome = Ok(written);

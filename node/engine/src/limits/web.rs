@@ -10,10 +10,6 @@ use futures::stream::BoxStream;
 use oxrdf::Variable;
 use std::sync::Arc;
 
-/// An error has this sentence if another server is down or overloaded. A gateway recognizes the
-/// case by it, because earlier clients could not decode a new error code.
-pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or ask its operator";
-
 /// A query for an endpoint.
 pub struct Select {
     /// The text of the query.

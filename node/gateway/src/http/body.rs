@@ -1,7 +1,6 @@
 //! Bodies of requests and responses.
 
 use crate::http::problem::Problem;
-use beam_wire::Code;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
 use http_body_util::combinators::{BoxBody, UnsyncBoxBody};
@@ -106,9 +105,11 @@ pub struct SizeLimit {
 
 impl SizeLimit {
     pub fn check(self, bytes: u64) -> Result<(), Problem> {
-        let detail =
-            || format!("the body exceeds the limit of {} bytes: {}", self.bytes, self.advice);
-        if bytes > self.bytes { Err(Problem::of_code(Code::TooLarge, detail())) } else { Ok(()) }
+        if bytes <= self.bytes {
+            return Ok(());
+        }
+        let reason = format!("the body exceeds the limit of {} bytes", self.bytes);
+        Err(Problem::too_large(reason, self.advice))
     }
 }
 

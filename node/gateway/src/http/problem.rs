@@ -4,14 +4,14 @@ use crate::http::body::{Response, header, whole};
 use crate::pipeline::key;
 use beam_client::ClientError;
 use beam_client::Violation;
+use beam_client_core::internal::ClientErrorInternals;
 use beam_engine::QueryError;
 use beam_rdf::format::Format;
 use beam_rdf::read::ReadError;
 use beam_rdf::write::Triples;
 use beam_rdf::write::WriteError;
 use beam_wire::database::DatabaseNameError;
-use beam_wire::message::space::is_no_room;
-use beam_wire::{Code, DatabaseName};
+use beam_wire::{CallError, Code, DatabaseName};
 use hyper::header::{ACCEPT, ALLOW, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use serde_json::json;
@@ -24,8 +24,10 @@ pub struct Problem {
     /// The reason, for programs. It never changes.
     code: &'static str,
     detail: String,
+    /// The detail without its place and its advice, for a client that words these itself.
+    reason: Option<Box<str>>,
     /// Line and column, from 1.
-    place: Option<(u64, u64)>,
+    place: Option<Box<(u64, u64)>>,
     headers: Vec<(HeaderName, HeaderValue)>,
     /// For a write that may be committed.
     unknown: Option<Box<Unknown>>,
@@ -86,6 +88,7 @@ impl Problem {
             status,
             code,
             detail: detail.into(),
+            reason: None,
             place: None,
             headers: Vec::new(),
             unknown: None,
@@ -147,11 +150,7 @@ impl Problem {
 
     /// The problem of an error code of the cluster.
     pub fn of_code(code: Code, detail: impl Into<String>) -> Problem {
-        let detail: String = detail.into();
         let status = match code {
-            Code::Rejected if detail.contains(beam_engine::UPSTREAM_FAILURE) => {
-                StatusCode::BAD_GATEWAY
-            }
             Code::Invalid | Code::Unsupported | Code::Rejected => StatusCode::BAD_REQUEST,
             Code::Denied => StatusCode::FORBIDDEN,
             Code::NoDatabase | Code::NoTransaction => StatusCode::NOT_FOUND,
@@ -160,7 +159,6 @@ impl Problem {
             }
             Code::TooOld | Code::Discarded => StatusCode::GONE,
             Code::TooLarge | Code::QueryTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
-            Code::Storage if is_no_room(code, &detail) => StatusCode::INSUFFICIENT_STORAGE,
             Code::Internal => StatusCode::INTERNAL_SERVER_ERROR,
             Code::UnknownKind => StatusCode::NOT_IMPLEMENTED,
             // Not 503, which clients repeat by themselves.
@@ -168,6 +166,24 @@ impl Problem {
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         Problem::new(status, code.as_str(), detail)
+    }
+
+    /// As [`Problem::of_code`], for an error that may say more than its code.
+    fn of_cluster(code: Code, problem: Option<&beam_wire::Problem>, detail: String) -> Problem {
+        let plain = Problem::of_code(code, detail);
+        let status = match (code, problem) {
+            (Code::Rejected, Some(beam_wire::Problem::UpstreamFailure)) => StatusCode::BAD_GATEWAY,
+            (Code::Storage, Some(beam_wire::Problem::NoRoom)) => StatusCode::INSUFFICIENT_STORAGE,
+            _ => plain.status,
+        };
+        Problem { status, ..plain }
+    }
+
+    /// For a request above a limit.
+    pub fn too_large(reason: impl Into<String>, advice: &str) -> Problem {
+        let mut problem = Problem::of_code(Code::TooLarge, reason);
+        problem.append(&format!(": {advice}"));
+        problem
     }
 
     pub fn is(&self, code: Code) -> bool {
@@ -181,8 +197,14 @@ impl Problem {
     }
 
     /// Adds a sentence to the message.
-    pub fn adding(self, sentence: &str) -> Problem {
-        Problem { detail: format!("{}. {sentence}", self.detail), ..self }
+    pub fn adding(mut self, sentence: &str) -> Problem {
+        self.append(&format!(". {sentence}"));
+        self
+    }
+
+    fn append(&mut self, advice: &str) {
+        self.reason.get_or_insert_with(|| self.detail.as_str().into());
+        self.detail += advice;
     }
 
     /// Notes what is wrong, if the problem is an invalid request.
@@ -222,11 +244,12 @@ impl Problem {
             "{url}?key={}",
             url::form_urlencoded::byte_serialize(key.as_bytes()).collect::<String>()
         );
-        self.detail += &format!(
+        let advice = format!(
             ". Send the same request with the header `Idempotency-Key: {key}`, and it is applied \
              at most once; or ask {url}"
         );
         *outcome = Some(url);
+        self.append(&advice);
         self
     }
 
@@ -247,7 +270,12 @@ impl Problem {
             rdf.and_then(|(media_type, format)| Some(Report::Body(media_type, written(format)?)));
         let report = body
             .or_else(|| Some(Report::Member(String::from_utf8(written(Format::NTriples)?).ok()?)));
-        Problem { detail: violation.to_string(), report: report.map(Box::new), ..self }
+        Problem {
+            detail: violation.to_string(),
+            reason: None,
+            report: report.map(Box::new),
+            ..self
+        }
     }
 
     /// Notes whether the client has shortened its time limit.
@@ -264,7 +292,7 @@ impl Problem {
     }
 
     pub fn into_response(self) -> Response {
-        let Problem { status, code, detail, place, headers, unknown, report, .. } = self;
+        let Problem { status, code, detail, reason, place, headers, unknown, report, .. } = self;
         let mut document = json!({
             "type": "about:blank",
             "title": status.canonical_reason(),
@@ -272,7 +300,10 @@ impl Problem {
             "code": code,
             "detail": detail,
         });
-        if let Some((line, column)) = place {
+        if let Some(reason) = reason {
+            document["reason"] = json!(reason);
+        }
+        if let Some((line, column)) = place.as_deref() {
             (document["line"], document["column"]) = (json!(line), json!(column));
         }
         if let Some(Unknown { key, outcome: Some(outcome) }) = unknown.map(|unknown| *unknown) {
@@ -358,10 +389,8 @@ impl From<ClientError> for Problem {
             }
             _ => None,
         };
-        Problem {
-            unknown,
-            ..Problem::of_code(error.code().unwrap_or(Code::Unavailable), error.to_string())
-        }
+        let code = error.code().unwrap_or(Code::Unavailable);
+        Problem { unknown, ..Problem::of_cluster(code, error.problem(), error.to_string()) }
     }
 }
 
@@ -375,19 +404,23 @@ impl From<DatabaseNameError> for Problem {
 
 impl From<QueryError> for Problem {
     fn from(error: QueryError) -> Problem {
-        let place = match &error {
-            QueryError::Syntax { at, .. } => at.map(|(line, column)| (line as u64, column as u64)),
-            _ => None,
+        let (place, reason) = match &error {
+            // The further lines of the message show the place.
+            QueryError::Syntax { message, at: Some((line, column)) } => (
+                Some(Box::new((*line as u64, *column as u64))),
+                message.lines().next().map(Box::from),
+            ),
+            _ => (None, None),
         };
-        let error = beam_wire::CallError::from(error);
-        Problem { place, ..Problem::of_code(error.code, error.message) }
+        let CallError { code, message, problem, .. } = error.into();
+        Problem { reason, place, ..Problem::of_cluster(code, problem.as_ref(), message) }
     }
 }
 
 impl From<ReadError> for Problem {
     fn from(error: ReadError) -> Problem {
         Problem {
-            place: error.line.zip(error.column),
+            place: error.line.zip(error.column).map(Box::new),
             ..Problem::invalid(format!("{error}. Nothing was changed"))
         }
     }
@@ -404,6 +437,38 @@ impl From<WriteError> for Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use beam_wire::Name;
+    use beam_wire::message::space::no_room;
+    use beam_wire::previous_release::{NO_ROOM, UPSTREAM_FAILURE};
+
+    #[test]
+    fn the_words_of_an_error_do_not_change_its_status() {
+        let upstream =
+            CallError::never(Code::Rejected, "").with_problem(beam_wire::Problem::UpstreamFailure);
+        let table = [
+            (no_room(""), "other words", 507),
+            (upstream, "other words", 502),
+            (CallError::never(Code::Storage, ""), NO_ROOM, 503),
+            (CallError::never(Code::Rejected, ""), UPSTREAM_FAILURE, 400),
+        ];
+        for (error, message, status) in table {
+            let error = CallError { message: message.into(), ..error };
+            let node = Name::new("api-va").unwrap();
+            assert_eq!(Problem::from(QueryError::Source(error.clone())).status, status);
+            assert_eq!(Problem::from(ClientError::Refused { node, error }).status, status);
+        }
+    }
+
+    #[test]
+    fn the_reason_has_neither_place_nor_advice() {
+        let large = Problem::too_large("it is long", "cut it").adding("Nothing was changed");
+        assert_eq!(large.detail, "it is long: cut it. Nothing was changed");
+        assert_eq!(large.reason.as_deref(), Some("it is long"));
+
+        let message = "expected an object\nASK { ?s ?p }".into();
+        let syntax = Problem::from(QueryError::Syntax { message, at: Some((1, 13)) });
+        assert_eq!(syntax.reason.as_deref(), Some("expected an object"));
+    }
 
     #[test]
     fn only_what_changed_nothing_invites_a_retry() {

@@ -516,6 +516,9 @@ impl Reader<'_> {
         uploaded.ignored_keys.extend(progress.ignored_keys());
         uploaded.ignored_keys.truncate(NAMES_MAX);
         uploaded.has_context |= progress.is_only_context();
+        if progress.may_be_star() {
+            uploaded.findings.note_ambiguity();
+        }
         progress
             .warnings()
             .iter()
@@ -537,7 +540,8 @@ impl Reader<'_> {
             (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {
             let problem = |error: ReadError| match allowance.is_exceeded() {
-                true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
+                true => Problem::of_code(Code::TooLarge, error.to_string())
+                    .adding("Nothing was changed"),
                 false => error.into(),
             };
             let mut quads = options
@@ -560,11 +564,11 @@ impl Reader<'_> {
                     };
                     let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
                     if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
-                        let detail = format!(
+                        let reason = format!(
                             "with all names written out, the facts exceed {EXPANSION_MAX} times \
-                             the limit of the body: split it"
+                             the limit of the body"
                         );
-                        return Err(Problem::of_code(Code::TooLarge, detail));
+                        return Err(Problem::too_large(reason, "split it"));
                     }
                     bytes += size_of::<Quad>() + own_bytes;
                     batch.push(quad);
@@ -578,12 +582,12 @@ impl Reader<'_> {
         let parsed = self.exchange.env().blocking(parse).await;
         self.limit.check(self.allowance.used())?;
         if self.allowance.holds_too_much() {
-            let detail = format!(
+            let reason = format!(
                 "a statement or a JSON-LD document exceeds the {} bytes that the memory limit \
-                 allows: split it, or send N-Quads",
+                 allows",
                 self.allowance.held_bytes_max()
             );
-            return Err(Problem::of_code(Code::TooLarge, detail));
+            return Err(Problem::too_large(reason, "split it, or send N-Quads"));
         }
         parsed
     }

@@ -11,6 +11,7 @@ use crate::Temporary;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::DEFAULT_GRAPH;
 use beam_rdf::read::patch::{Links, MEDIA_TYPE, PatchReader};
+use beam_web::TlsFault;
 use beam_wire::env::Env;
 use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE, HeaderMap, LINK};
 use reqwest::{Certificate, Client, Response, StatusCode};
@@ -155,8 +156,9 @@ async fn receive<T>(
     let silent =
         |_| temporary(format!("{} has sent nothing for {} s", public(url), SILENCE_MAX.as_secs()));
     env.timeout(SILENCE_MAX, part).await.map_err(silent)?.map_err(|error| {
+        let fault = TlsFault::of(&error);
         let (name, cause) = (public(url), anyhow!(error).root_cause().to_string());
-        if cause.contains("certificate") {
+        if fault == Some(TlsFault::Untrusted) {
             return anyhow!(
                 "the certificate of {name} is not trusted: {cause}. Name its authority with \
                  --source-tls-ca"

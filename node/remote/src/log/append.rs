@@ -12,10 +12,11 @@ use super::round::Tried;
 use super::{BETWEEN_ROUNDS, RemoteLog, no_log_node, not_responding};
 use beam_wire::database::bare;
 use beam_wire::env::{Env, Task};
-use beam_wire::error::{CallError, Code};
+use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::{LogIndex, Version};
 use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend, Proposal};
+use beam_wire::problem::{AppendTimeout, Problem};
 use beam_wire::quic::directory::NodeAddress;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -203,20 +204,18 @@ pub const APPEND_TIMED_OUT: &str = "append timed out; the entry may still commit
 
 /// Why an append was not acknowledged in time: the error of the last log node, if it failed.
 fn timed_out(last: Option<CallError>) -> CallError {
-    let message = APPEND_TIMED_OUT;
-    match last {
+    let (last_refusal, retry) = match last {
         // The error is of a whole stream. The node, or another, may have accepted this entry
         // before, and the caller would conclude from the error that nothing was done.
-        Some(CallError { code: Code::Overloaded | Code::Unsupported, message: why, retry }) => {
-            CallError {
-                code: Code::Deadline,
-                message: format!("{message}. The last log node: {why}"),
-                retry,
-            }
+        Some(CallError { code: Code::Overloaded | Code::Unsupported, message, retry, .. }) => {
+            (Some(message), retry)
         }
-        Some(other) => other,
-        None => CallError::later(Code::Deadline, 100, message),
-    }
+        Some(other) => return other,
+        None => (None, Retry::Later { after_ms: 100 }),
+    };
+    let timeout = AppendTimeout { last_refusal };
+    CallError::new(Code::Deadline, retry, timeout.explain(APPEND_TIMED_OUT))
+        .with_problem(Problem::AppendTimedOut(timeout.into()))
 }
 
 fn stopping() -> CallError {

@@ -15,8 +15,9 @@ use beam_wire::message::log::{
     Standing, shared_up_to,
 };
 use beam_wire::message::ownership::LogBackupDetails;
+use beam_wire::previous_release::STANDBY;
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code, LogIndex, Version};
+use beam_wire::{CallError, Code, LogIndex, Problem, Version};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,10 +71,11 @@ impl StandbyLog {
             _ => Err(CallError::never(
                 Code::Unsupported,
                 format!(
-                    "this is a standby of {}, and can only be read: promote it with --restore-from",
+                    "{STANDBY} of {}, and can only be read: promote it with --restore-from",
                     self.bucket.url()
                 ),
-            )),
+            )
+            .with_problem(Problem::Standby)),
         }
     }
 

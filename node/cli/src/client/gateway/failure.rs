@@ -2,6 +2,7 @@
 //! over QUIC.
 
 use crate::exit::{ExitCode, UNAVAILABLE_CODES};
+use beam_web::TlsFault;
 use beam_wire::Code;
 use reqwest::StatusCode;
 use serde::Deserialize;
@@ -18,6 +19,10 @@ pub struct Failure {
     /// Whether a write may be committed all the same.
     pub is_outcome_unknown: bool,
     pub why: String,
+    /// The gateway's message without its advice, which is for programs that send HTTP.
+    reason: Option<String>,
+    /// Whether the message says already that the write may be committed.
+    names_doubt: bool,
     exit_code: ExitCode,
 }
 
@@ -26,6 +31,9 @@ pub struct Failure {
 struct Problem {
     code: String,
     detail: String,
+    reason: Option<String>,
+    /// Present if the detail begins with the doubt about a write.
+    idempotency_key: Option<String>,
 }
 
 impl Failure {
@@ -38,36 +46,38 @@ impl Failure {
         body: &[u8],
     ) -> Failure {
         let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
-        let (why, is_unavailable, is_outcome_unknown) =
-            match (serde_json::from_slice(body), location) {
-                (_, Some(location)) if status.is_redirection() => {
-                    let why = format!(
-                        "{url} redirects to {location}. No redirect is followed: give --url the \
+        let problem: Option<Problem> = serde_json::from_slice(body).ok();
+        let reason = problem.as_ref().and_then(|problem| problem.reason.clone());
+        let names_doubt = problem.as_ref().is_some_and(|problem| problem.idempotency_key.is_some());
+        let (why, is_unavailable, is_outcome_unknown) = match (problem, location) {
+            (_, Some(location)) if status.is_redirection() => {
+                let why = format!(
+                    "{url} redirects to {location}. No redirect is followed: give --url the \
                          gateway's own URL"
-                    );
-                    (why, false, false)
-                }
-                (Ok(Problem { code, detail }), _) => {
-                    let is_unavailable = UNAVAILABLE_CODES.iter().any(|own| own.as_str() == code)
-                        || GATEWAY_UNAVAILABLE.contains(&code.as_str());
-                    (detail, is_unavailable, code == Code::OutcomeUnknown.as_str())
-                }
-                (Err(_), _) => {
-                    let is_unavailable =
-                        status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-                    let why = format!(
-                        "{url} answered {status}. That is the answer of a proxy or of another \
+                );
+                (why, false, false)
+            }
+            (Some(Problem { code, detail, .. }), _) => {
+                let is_unavailable = UNAVAILABLE_CODES.iter().any(|own| own.as_str() == code)
+                    || GATEWAY_UNAVAILABLE.contains(&code.as_str());
+                (detail, is_unavailable, code == Code::OutcomeUnknown.as_str())
+            }
+            (None, _) => {
+                let is_unavailable =
+                    status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+                let why = format!(
+                    "{url} answered {status}. That is the answer of a proxy or of another \
                          server than Beam"
-                    );
-                    (why, is_unavailable, status.is_server_error())
-                }
-            };
+                );
+                (why, is_unavailable, status.is_server_error())
+            }
+        };
         let exit_code = match (is_denied, is_unavailable) {
             (true, _) => ExitCode::Denied,
             (false, true) => ExitCode::Unavailable,
             (false, false) => ExitCode::Failure,
         };
-        Failure { status: Some(status), is_outcome_unknown, why, exit_code }
+        Failure { status: Some(status), is_outcome_unknown, why, reason, names_doubt, exit_code }
     }
 
     /// The failure of a connection.
@@ -76,24 +86,51 @@ impl Failure {
         if !error.is_connect() {
             return Failure::broken_off(format!("the connection to {url} has broken off: {cause}"));
         }
-        let (why, exit_code) = if cause.contains("certificate") {
-            let advice = "Name its authority with --tls-ca FILE, and use a host name or address \
-                          that the certificate has";
-            (
-                format!("the certificate of {url} is not trusted: {cause}. {advice}"),
-                ExitCode::Failure,
-            )
-        } else if cause.contains("corrupt message") {
-            (format!("{url} does not speak TLS: try http://"), ExitCode::Failure)
-        } else {
-            (format!("cannot connect to {url}: {cause}"), ExitCode::Unavailable)
-        };
-        Failure { status: None, is_outcome_unknown: false, why, exit_code }
+        match TlsFault::of(error) {
+            Some(TlsFault::Untrusted) => {
+                let why = format!(
+                    "the certificate of {url} is not trusted: {cause}. Name its authority with \
+                     --tls-ca FILE, and use a host name or address that the certificate has"
+                );
+                Failure::unanswered(why, ExitCode::Failure)
+            }
+            Some(TlsFault::NoTls) => {
+                let why = format!("{url} does not speak TLS: try http://");
+                Failure::unanswered(why, ExitCode::Failure)
+            }
+            None => {
+                let why = format!("cannot connect to {url}: {cause}");
+                Failure::unanswered(why, ExitCode::Unavailable)
+            }
+        }
     }
 
     /// The request may have arrived, and its response has not, or not all of it.
     pub fn broken_off(why: String) -> Failure {
-        Failure { status: None, is_outcome_unknown: true, why, exit_code: ExitCode::Unavailable }
+        Failure { is_outcome_unknown: true, ..Failure::unanswered(why, ExitCode::Unavailable) }
+    }
+
+    fn unanswered(why: String, exit_code: ExitCode) -> Failure {
+        Failure {
+            status: None,
+            is_outcome_unknown: false,
+            why,
+            reason: None,
+            names_doubt: false,
+            exit_code,
+        }
+    }
+
+    /// What has gone wrong, for a message that gives its own advice.
+    pub fn reason(&self) -> &str {
+        self.reason.as_deref().unwrap_or(&self.why)
+    }
+
+    /// Removes a token that the server has repeated.
+    pub(super) fn hide(&mut self, token: &str) {
+        for text in std::iter::once(&mut self.why).chain(&mut self.reason) {
+            *text = text.replace(token, "TOKEN");
+        }
     }
 
     /// Whether the gateway or a proxy invites another attempt.
@@ -108,14 +145,10 @@ impl Failure {
 
     /// The failure of a write that may be committed. `outcome` is the URL that says whether it is.
     pub fn of_unknown_write(self, outcome: &Url) -> Failure {
-        let unknown = "the outcome of the write is unknown: it may be committed";
-        // The gateway's own message ends with advice on headers, which the user of a command cannot
-        // follow.
-        let cause = self.why.split(". Send the same request").next().unwrap_or_default();
-        let cause = if cause.starts_with(unknown) {
-            cause.to_owned()
-        } else {
-            format!("{unknown} ({cause})")
+        let reason = self.reason();
+        let cause = match self.names_doubt {
+            true => reason.to_owned(),
+            false => format!("the outcome of the write is unknown: it may be committed ({reason})"),
         };
         Failure {
             why: format!("{cause}. With your token, {outcome} says whether it is"),
@@ -137,4 +170,36 @@ pub(super) fn root_cause(mut error: &(dyn Error + 'static)) -> String {
         error = cause;
     }
     error.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn unknown_write(problem: Value) -> String {
+        let url = Url::parse("http://gateway/outcome").unwrap();
+        let body = problem.to_string();
+        let mut failure =
+            Failure::of_response(&url, StatusCode::GATEWAY_TIMEOUT, None, body.as_bytes());
+        failure.hide("secret");
+        failure.of_unknown_write(&url).why
+    }
+
+    #[test]
+    fn the_advice_of_the_gateway_is_replaced_whatever_its_words() {
+        let advice = "With your token, http://gateway/outcome says whether it is";
+        let in_doubt = json!({
+            "code": "outcome_unknown",
+            "detail": "secret may have written. Repeat it with a header",
+            "reason": "secret may have written",
+            "idempotency_key": "key",
+        });
+        assert_eq!(unknown_write(in_doubt), format!("TOKEN may have written. {advice}"));
+
+        assert_eq!(
+            unknown_write(json!({ "code": "deadline", "detail": "late" })),
+            format!("the outcome of the write is unknown: it may be committed (late). {advice}")
+        );
+    }
 }

@@ -181,7 +181,7 @@ impl Gateway {
         let body = self.body(response).await.unwrap_or_default();
         let mut failure = Failure::of_response(&self.url, status, location.as_deref(), &body);
         match &self.token {
-            Some(token) => failure.why = failure.why.replace(token, "TOKEN"),
+            Some(token) => failure.hide(token),
             None if status == StatusCode::UNAUTHORIZED => {
                 failure.why += ". Give your token in BEAM_TOKEN or --token-file";
             }

@@ -12,6 +12,7 @@ use beam_client::Term;
 use beam_load::{Bulk, Job, Mode, ReadFile, Summary, name_in_history};
 use beam_rdf::convert::to_quad;
 use beam_rdf::read::{Quad, file_name};
+use beam_wire::previous_release::warnings_of_shapes;
 use beam_wire::settings::check_prefix;
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt, stream};
@@ -55,6 +56,8 @@ struct Committed {
     load: Option<String>,
     #[serde(default)]
     warnings: Vec<String>,
+    /// A gateway of the previous release lacks it.
+    shape_warnings: Option<Vec<String>>,
 }
 
 impl<'a> Upload<'a> {
@@ -176,10 +179,10 @@ impl Bulk for Upload<'_> {
 
         let (version, load) = match self.end().await {
             Ok(response) => {
-                let Committed { version, load, warnings } = json(self.gateway, response).await?;
+                let Committed { version, load, warnings, shape_warnings } =
+                    json(self.gateway, response).await?;
                 // The reader of the files has given all other warnings.
-                for warning in warnings.iter().filter(|warning| warning.starts_with("the shapes: "))
-                {
+                for warning in shape_warnings.unwrap_or_else(|| warnings_of_shapes(warnings)) {
                     note(format_args!("warning: {warning}"));
                 }
                 (
@@ -216,16 +219,20 @@ fn head_of_file(boundary: &str, name: &str, media_type: &str) -> String {
 
 /// The error of an upload that is certainly not committed.
 fn unchanged(mut failure: Failure) -> anyhow::Error {
-    if failure.status == Some(StatusCode::PAYLOAD_TOO_LARGE) {
-        let limit = failure.why.split(": split it").next().unwrap_or_default();
-        failure.why = format!(
-            "{limit}. Through a gateway, a load is one request with all its facts as N-Quads: \
-             load fewer files at once, raise --body-mib of the token, or load without --url"
-        );
-    }
-    let why = failure.why.to_lowercase();
-    if !why.contains("nothing was changed") && !why.contains("changed nothing") {
-        failure.why += ". Nothing was changed";
+    match failure.status {
+        // These refusals say themselves that the facts were not taken.
+        Some(
+            StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN | StatusCode::UNPROCESSABLE_ENTITY,
+        ) => {}
+        Some(StatusCode::PAYLOAD_TOO_LARGE) => {
+            failure.why = format!(
+                "{}. Through a gateway, a load is one request with all its facts as N-Quads: load \
+                 fewer files at once, raise --body-mib of the token, or load without --url. \
+                 Nothing was changed",
+                failure.reason()
+            );
+        }
+        _ => failure.why += ". Nothing was changed",
     }
     failure.into()
 }

@@ -115,10 +115,8 @@ export class Editor {
     const lines = this.text.split("\n").slice(0, Math.max(1, problem.line - addedLines));
     // The gateway counts characters, JavaScript UTF-16 units.
     lines.push([...lines.pop()].slice(0, problem.column - 1).join(""));
-    const reason = problem.message
-      .split("\n")[0]
-      .replace(/^.*?line \d+, column \d+: /, "")
-      .replace(/(?<=line )\d+(?=, column)/g, (line) => String(Number(line) - addedLines));
+    // The reason may name further places, such as that of an opening bracket.
+    const reason = problem.reason.replace(/(?<=line )\d+(?=, column)/g, (line) => String(Number(line) - addedLines));
 
     const offset = lines.join("\n").length;
     const all = significantTokens(this.text);

@@ -3,10 +3,11 @@
 import { html } from "./dom.js";
 
 export class Problem extends Error {
-  /** @param {{title: string, detail?: string, code?: string, line?: number, column?: number, status?: number, report?: string}} document */
-  constructor({ title, detail, code, line, column, status, report }) {
+  /** @param {{title: string, detail?: string, reason?: string, code?: string, line?: number, column?: number, status?: number, report?: string}} document */
+  constructor({ title, detail, reason, code, line, column, status, report }) {
     super(detail || title);
     this.name = title;
+    this.reason = reason ?? this.message;
     this.code = code;
     this.line = line;
     this.column = column;

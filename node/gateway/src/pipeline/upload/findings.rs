@@ -18,6 +18,10 @@ struct Lists {
     skipped: List,
     repaired: List,
     warnings: List,
+    /// The warnings that are about the stored shapes, and not about the body.
+    shape_warnings: List,
+    /// The body may mean other facts than were read.
+    is_ambiguous: bool,
 }
 
 #[derive(Default)]
@@ -44,6 +48,15 @@ impl Findings {
         self.lists().warnings.add(warning);
     }
 
+    pub fn warn_of_shapes(&self, warning: String) {
+        self.lists().shape_warnings.add(&warning);
+        self.warn(warning);
+    }
+
+    pub fn note_ambiguity(&self) {
+        self.lists().is_ambiguous = true;
+    }
+
     pub fn repairs(&self) -> Repairs {
         let findings = self.clone();
         Repairs::new(move |repair| {
@@ -61,22 +74,18 @@ impl Findings {
     /// say so then, also to a client that has not asked for a report.
     pub fn has_changes(&self) -> bool {
         let lists = self.lists();
-        lists.skipped.count + lists.repaired.count > 0
-            || lists
-                .warnings
-                .first
-                .iter()
-                .any(|warning| warning.ends_with(beam_rdf::read::MAY_BE_STAR))
+        lists.skipped.count + lists.repaired.count > 0 || lists.is_ambiguous
     }
 
     /// The JSON object of a response, with the keys of the findings.
     pub fn add_to(&self, mut report: Value) -> Value {
-        let Lists { skipped, repaired, warnings } = &*self.lists();
+        let Lists { skipped, repaired, warnings, shape_warnings, .. } = &*self.lists();
         report["skipped"] = json!(skipped.count);
         report["skipped_parts"] = json!(skipped.first);
         report["repaired"] = json!(repaired.count);
         report["repairs"] = json!(repaired.first);
         report["warnings"] = json!(warnings.first);
+        report["shape_warnings"] = json!(shape_warnings.first);
         report
     }
 

@@ -117,10 +117,7 @@ impl Spool {
             let limit = format!(
                 "{WAITING_FILES_MAX} files of JSON, with names of up to {NAME_BYTES_MAX} bytes"
             );
-            return Err(Problem::of_code(
-                Code::TooLarge,
-                format!("a form may have {limit}: split it"),
-            ));
+            return Err(Problem::too_large(format!("a form may have {limit}"), "split it"));
         }
         let (mut chunks, start) = (pin!(chunks), self.files().length);
         let mut end = start;

@@ -5,9 +5,7 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use beam_client::{Position, SHAPES_GRAPH, Term, Version};
 use beam_shacl::{ShapesSummary, Usage};
-
-/// Each warning about the shapes begins so.
-const OF_SHAPES: &str = "the shapes: ";
+use beam_wire::previous_release::OF_SHAPES;
 
 /// The upload is committed at `version`, so a failure is only a further warning.
 pub async fn warn_of_shapes(exchange: &Exchange<'_>, version: Version, findings: &Findings) {
@@ -15,7 +13,9 @@ pub async fn warn_of_shapes(exchange: &Exchange<'_>, version: Version, findings:
         Ok(summary) => summary.all_warnings().collect(),
         Err(problem) => vec![format!("they are stored, but could not be examined: {problem}")],
     };
-    warnings.into_iter().for_each(|warning| findings.warn(format!("{OF_SHAPES}{warning}")));
+    warnings
+        .into_iter()
+        .for_each(|warning| findings.warn_of_shapes(format!("{OF_SHAPES}{warning}")));
 }
 
 async fn summary(exchange: &Exchange<'_>, version: Version) -> Result<ShapesSummary, Problem> {
