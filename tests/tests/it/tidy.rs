@@ -1,6 +1,7 @@
 //! Rules for the source code: which crates may depend on which, and where tasks, clocks and
 //! randomness may be used.
 
+mod messages;
 mod style;
 
 use std::fs;
