@@ -33,3 +33,31 @@ fn cause_of<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e (dyn Error + 'st
         None => error.source(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    /// The fault of a request over TLS to a server that answers with these bytes.
+    async fn fault_after(answer: &'static [u8]) -> Option<TlsFault> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("https://{}/certificate", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            assert!(stream.read(&mut [0; 4096]).unwrap() > 0);
+            stream.write_all(answer).unwrap();
+        });
+        let client = crate::client(reqwest::ClientBuilder::no_proxy).unwrap();
+        let error = client.get(url).send().await.unwrap_err();
+        server.join().unwrap();
+        TlsFault::of(&error)
+    }
+
+    #[tokio::test]
+    async fn plain_http_is_told_from_a_closed_connection() {
+        assert_eq!(fault_after(b"HTTP/1.1 400 Bad Request\r\n\r\n").await, Some(TlsFault::NoTls));
+        assert_eq!(fault_after(b"").await, None);
+    }
+}

@@ -34,7 +34,7 @@ const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
     ("node/web", 1),
     ("segments", 3),
     ("tests", 17),
-    ("wire", 10),
+    ("wire", 9),
 ];
 
 /// The Rust files of the workspace, without the examples of releases, which must stay as they were.
