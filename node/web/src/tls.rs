@@ -37,22 +37,21 @@ fn cause_of<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e (dyn Error + 'st
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::{Read, Write};
-    use std::net::TcpListener;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
 
     /// The fault of a request over TLS to a server that answers with these bytes.
     async fn fault_after(answer: &'static [u8]) -> Option<TlsFault> {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}/certificate", listener.local_addr().unwrap());
-        let server = std::thread::spawn(move || {
-            let (mut stream, _) = listener.accept().unwrap();
-            assert!(stream.read(&mut [0; 4096]).unwrap() > 0);
-            stream.write_all(answer).unwrap();
-        });
+        let serving = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);
+            stream.write_all(answer).await.unwrap();
+        };
         let client = crate::client(reqwest::ClientBuilder::no_proxy).unwrap();
-        let error = client.get(url).send().await.unwrap_err();
-        server.join().unwrap();
-        TlsFault::of(&error)
+        let (response, ()) = tokio::join!(client.get(url).send(), serving);
+        TlsFault::of(&response.unwrap_err())
     }
 
     #[tokio::test]
