@@ -161,13 +161,13 @@ pub mod message {
     pub mod log {
         pub use beam_wire::message::log::{
             Appended, AppendedMarked, Apply, BODY_BYTES_MAX, Base, CONTACT_EVERY, Change,
-            DAMAGED_LOG, Entries, Entry, EpochBegan, EpochStart, Followed, LeaderId, Lineage,
+            Entries, Entry, EpochBegan, EpochStart, Followed, LeaderId, Lineage,
             LogAppend, LogAppendMarked, LogChange, LogChangeReply, LogClock, LogContact,
             LogContactReply, LogDiscard, LogEnd, LogFollow, LogIdentity, LogInfo, LogInfoReply,
             LogPlace, LogProve, LogProveReply, LogRead, LogRecover, LogRecoverReply, LogSeal,
             LogStamps, LogStatus, LogStatusReply, LogTail, LogWitness, LogWitnessReply, Member,
-            MemberName, OLDER_DISK, PLACES_MAX, Place, Plan, Promised, Proposal, Proposals,
-            Proposed, RecoverOrder, RecoverPart, RoundTrip, SCAN_FOUND_DAMAGE, STAMPS_MAX, Stamps,
+            MemberName, PLACES_MAX, Place, Plan, Promised, Proposal, Proposals,
+            Proposed, RecoverOrder, RecoverPart, RoundTrip, STAMPS_MAX, Stamps,
             Standing, shared_up_to,
         };
     }

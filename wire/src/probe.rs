@@ -143,6 +143,18 @@ listed! {
         SpareFromAnywhere,
         /// A replaced view node gives up its data although its spare does not serve.
         ReplacedViewLeavesEarly,
+        /// A voter that responds counts for a quorum, however far it lags.
+        LaggingVoterCounts,
+        /// A voter counts for a quorum although its disk is full.
+        FullVoterCounts,
+        /// A view that serves stands in for another, although it no longer follows the log.
+        StalledViewCounts,
+        /// A log node goes out of service when it reads a damaged entry that is long committed.
+        OldDamageEndsLog,
+        /// Api nodes take the room of the log from all log nodes, and silent ones to have room.
+        RoomOfAnyLogNode,
+        /// A rebuilt log node keeps its old files although its disk is full.
+        OldLogFillsDisk,
     }
 }
 

@@ -144,7 +144,7 @@ impl ApiRole {
             Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
         let space =
-            Arc::new(space::Space::new(env, peers.clone(), directory.clone(), datacenter.clone()));
+            Arc::new(space::Space::new(env, peers.clone(), directory.clone(), log.clone(), datacenter.clone()));
         let writes = Arc::new(write::WriteShared::new(
             env,
             node.clone(),

@@ -16,7 +16,7 @@ use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::repairs::Repairs;
 use beam_wire::message::view::ViewStatusReply;
 use beam_wire::quic::{Directory, NodeAddress, Peers};
-use beam_wire::{CallError, Code, Name, Role};
+use beam_wire::{CallError, Code, Complaint, Name, Role};
 use futures::future::{join, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -88,10 +88,9 @@ impl Status {
     /// The log nodes. They name a leader only if a majority confirms it now.
     async fn log_status(&self, deadline: Instant) -> Vec<NodeStatus<LogInfoReply>> {
         let (mut log, has_leader) = join(self.log_nodes(deadline), self.log.has_leader()).await;
-        let leads = |info: &LogInfoReply| info.leader.as_ref() == Some(&info.node);
         if !has_leader {
             log.iter_mut().flat_map(|node| &mut node.status).for_each(|info| info.leader = None);
-        } else if !log.iter().any(|node| node.status.as_ref().is_ok_and(leads)) {
+        } else if !log.iter().any(|node| node.status.as_ref().is_ok_and(LogInfoReply::leads)) {
             // It was elected after they had answered.
             log = self.log_nodes(self.env.now() + STATUS_TIMEOUT).await;
         }
@@ -105,7 +104,7 @@ impl Status {
                 NodeStatus {
                     node: address.node,
                     datacenter: address.datacenter,
-                    status: status.map_err(|e| e.to_string()),
+                    status: status.map_err(Complaint::from),
                 }
             });
         join_all(asked).await
@@ -134,8 +133,8 @@ impl Status {
         };
         let status = |(at, status): (NodeAddress, Result<Arc<ViewStatusReply>, CallError>)| {
             let status = match silent.get(&at.node) {
-                Some(error) if !status.as_ref().is_ok_and(reported) => Err(error.to_string()),
-                _ => status.map(|status| (*status).clone()).map_err(|error| error.to_string()),
+                Some(error) if !status.as_ref().is_ok_and(reported) => Err(error.clone().into()),
+                _ => status.map(|status| (*status).clone()).map_err(Complaint::from),
             };
             NodeStatus { node: at.node, datacenter: at.datacenter, status }
         };
@@ -170,7 +169,7 @@ impl Status {
             NodeStatus {
                 node: address.node,
                 datacenter: address.datacenter,
-                status: status.map_err(|e| e.to_string()),
+                status: status.map_err(Complaint::from),
             }
         });
         let own = self.own_load();

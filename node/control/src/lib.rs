@@ -14,7 +14,7 @@
 //! | [`verify`] | Do all replicas hold the same data? |
 //! | [`erase`] | How does deleted data leave all disks now? |
 //! | [`repairs`] | What has the cluster done by itself? |
-//! | [`turns`] | Can the cluster do without this node now? |
+//! | [`redundancy`] | Can the cluster do without this node now? |
 //! | [`upgrade`] | May a new command format come into force? |
 //! | [`expiry`] | Which certificates were not renewed? |
 //! | [`telemetry`] | How do metrics and traces say all that? |
@@ -26,11 +26,11 @@ pub mod erase;
 pub mod expiry;
 pub mod health;
 pub mod partitions;
+pub mod redundancy;
 pub mod repairs;
 pub mod repartition;
 pub mod size;
 pub mod telemetry;
 pub mod truncation;
-pub mod turns;
 pub mod upgrade;
 pub mod verify;

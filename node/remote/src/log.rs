@@ -190,8 +190,16 @@ impl RemoteLog {
     /// right as the clocks of the log nodes.
     pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
         let tail = LogTail { linearizable: true, forwarded: false };
-        let request = TailRequest { tail, options: TailOptions { trusts_clocks: true } };
+        let request = TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } };
         Box::pin(async move { self.ask_tail(&request, deadline).await })
+    }
+
+    /// Commits an empty entry, and returns its version. A leader of 0.3.0 only confirms its newest
+    /// version.
+    pub fn commit_blank(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
+        let tail = LogTail { linearizable: true, forwarded: false };
+        let options = TailOptions { trusts_clocks: false, appends: true };
+        Box::pin(async move { self.ask_tail(&TailRequest { tail, options }, deadline).await })
     }
 
     /// Whether a majority confirms a leader now. Each log node names the last leader that it
@@ -322,4 +330,5 @@ fn no_log_node() -> CallError {
 
 fn not_responding(node: &NodeAddress) -> CallError {
     CallError::elsewhere(Code::Unavailable, format!("log node {} does not respond", node.node))
+        .with_problem(beam_wire::Problem::Silent)
 }

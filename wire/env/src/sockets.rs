@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The requested size of the send and receive buffers. With the usual 208 KiB, a burst of 1 MB on
 /// loopback lost a thousand packets. The kernel may limit it.
-const BUFFER_BYTES: usize = 4 << 20;
+pub const BUFFER_BYTES: usize = 4 << 20;
 
 /// So many TCP connections may wait to be accepted.
 const TCP_BACKLOG: i32 = 1024;
@@ -32,20 +32,31 @@ impl Sockets for UdpSockets {
     fn bind(&self, _: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
         let (socket, address) = open(address, Type::DGRAM, Protocol::UDP)?;
         // Smaller buffers lose packets in bursts. QUIC sends them again, so this is no reason to
-        // fail.
-        for (which, outcome) in [
-            ("receive", socket.set_recv_buffer_size(BUFFER_BYTES)),
-            ("send", socket.set_send_buffer_size(BUFFER_BYTES)),
-        ] {
-            if let Err(e) = outcome {
-                tracing::warn!(
-                    "{address}: cannot enlarge the {which} buffer, using the default size: {e}"
-                );
-            }
+        // fail. A node reports them, see `granted_buffer_bytes`.
+        if let Err(error) = enlarge_buffers(&socket) {
+            tracing::warn!("{address}: cannot enlarge the UDP buffers: {error}");
         }
         socket.bind(&address.into())?;
         TokioRuntime.wrap_udp_socket(socket.into())
     }
+}
+
+/// The size of the buffers that a new UDP socket gets. Linux cuts them down to `net.core.rmem_max`
+/// and `wmem_max` without an error.
+///
+/// # Errors
+/// That of the operating system.
+pub fn granted_buffer_bytes() -> io::Result<usize> {
+    let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
+    enlarge_buffers(&socket)?;
+    let reported = socket.recv_buffer_size()?.min(socket.send_buffer_size()?);
+    // Linux reports twice the size, of which half is for its bookkeeping.
+    Ok(if cfg!(target_os = "linux") { reported / 2 } else { reported })
+}
+
+fn enlarge_buffers(socket: &Socket) -> io::Result<()> {
+    let receiving = socket.set_recv_buffer_size(BUFFER_BYTES);
+    socket.set_send_buffer_size(BUFFER_BYTES).and(receiving)
 }
 
 /// Listens for TCP connections, without blocking. `[::]` means what it means to [`UdpSockets`].

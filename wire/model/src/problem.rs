@@ -40,6 +40,8 @@ pub enum Problem {
     StalledLeader,
     /// The leader has no address of the node that it should add.
     NoAddress,
+    /// The log node is about to stop, or to rebuild its log.
+    Leaving,
     /// The cluster has a successor, and refuses writes.
     Fenced,
     /// The cluster is a standby, and can only be read.

@@ -307,7 +307,7 @@ pub struct NodeStatus<T> {
     /// The datacenter of the node.
     pub datacenter: Name,
     /// The reply of the node, or the error of the request.
-    pub status: Result<T, String>,
+    pub status: Result<T, crate::Complaint>,
 }
 
 call!(ApiStatus -> ApiStatusReply);

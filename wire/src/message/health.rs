@@ -4,7 +4,8 @@ use super::api::NodeStatus;
 use super::log::LogStatusReply;
 use super::view::ViewProblem;
 use crate::ids::Name;
-use serde::{Deserialize, Serialize};
+use crate::previous_release;
+use serde::{Deserialize, Serialize, Serializer};
 
 /// Takes the newest version of the log, and reports which nodes do not reach it within two seconds,
 /// and what nodes say is wrong with them.
@@ -21,6 +22,7 @@ pub struct ApiHealthReply {
     /// The members of the log that respond and are out of step.
     pub members: Vec<(Name, Pace)>,
     /// The nodes with a view that answers queries and is out of step.
+    #[serde(serialize_with = "known_paces")]
     pub views: Vec<(Name, Pace)>,
     /// Why views apply no entries, each with its node.
     pub problems: Vec<(Name, ViewProblem)>,
@@ -41,6 +43,18 @@ pub enum Pace {
     },
     /// The node has applied entries that the log does not have.
     Ahead,
+    /// The view advances, but so slowly that it cannot stand in for another.
+    Slow {
+        /// How many entries it lacks.
+        entries: u64,
+    },
+}
+
+fn known_paces<S: Serializer>(paces: &[(Name, Pace)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(paces.iter().map(|(node, pace)| match *pace {
+        Pace::Slow { entries } if previous_release::is_reader() => (node, Pace::Behind { entries }),
+        pace => (node, pace),
+    }))
 }
 
 call!(ApiHealth -> ApiHealthReply);

@@ -212,6 +212,9 @@ options! {
         /// With `[log] local_reads`, a linearizable answer may rest on clocks. A caller must not
         /// set this if an older index would lose a write, or repeat one.
         1 ignorable trusts_clocks: bool,
+        /// The leader commits an empty entry first. A node that then reaches the answer has shown
+        /// that it takes new entries, also in a cluster without writes.
+        2 ignorable appends: bool,
     }
 }
 

@@ -6,7 +6,8 @@ use super::space::Room;
 use crate::Position;
 use crate::identity::Role;
 use crate::ids::Name;
-use serde::{Deserialize, Serialize};
+use crate::previous_release;
+use serde::{Deserialize, Serialize, Serializer};
 use std::time::Duration;
 
 /// Returns the vitals of a node.
@@ -34,6 +35,7 @@ pub struct Vitals {
     /// What it has counted since its start.
     pub counters: Counters,
     /// What is wrong with it now, or was in the last minute.
+    #[serde(serialize_with = "known_ailments")]
     pub ailments: Vec<Ailment>,
 }
 
@@ -114,6 +116,30 @@ pub enum Ailment {
     /// The checksums of a view differ from those of these replicas, and no majority says which are
     /// right.
     ReplicasDiffer(Vec<Name>),
+    /// The kernel has cut the UDP buffers of the node, so bursts lose packets.
+    SmallBuffers {
+        /// The smaller of the send and the receive buffer.
+        granted_bytes: u64,
+        /// What the node has asked for.
+        wanted_bytes: u64,
+    },
+    /// The process has nearly as many open files as it may.
+    FewOpenFiles {
+        /// Its open files and sockets.
+        open: u64,
+        /// The most that it may have.
+        limit: u64,
+    },
+    /// The pod of the node is terminating, so its certificates and its topology get no updates.
+    FrozenFiles,
+}
+
+fn known_ailments<S: Serializer>(ailments: &[Ailment], serializer: S) -> Result<S::Ok, S::Error> {
+    use Ailment::{FewOpenFiles, FrozenFiles, SmallBuffers};
+    let is_new =
+        |ailment: &Ailment| matches!(ailment, SmallBuffers { .. } | FewOpenFiles { .. } | FrozenFiles);
+    let is_known = |ailment: &&Ailment| !(is_new(ailment) && previous_release::is_reader());
+    Vec::from_iter(ailments.iter().filter(is_known)).serialize(serializer)
 }
 
 /// Succeeds if a request would be served now. It takes no slot of a query, and writes nothing.

@@ -2,6 +2,8 @@
 //! and without a clock.
 
 use super::ledger::Position;
+use beam_control::redundancy::{Shortfall, Voters};
+use beam_wire::message::log::Member;
 use beam_wire::message::space::{NodeSpaceReply, Room};
 use beam_wire::space::overlay;
 use beam_wire::{Name, Space};
@@ -31,6 +33,23 @@ impl Report {
             _ => asked.appended_bytes,
         };
         Report { reply, in_log_bytes: asked.appended_bytes, in_views_bytes }
+    }
+}
+
+/// The voters whose disks decide whether the log takes further entries.
+#[derive(Default)]
+pub(super) struct LogQuorum {
+    /// The voters that count, or would if they had room.
+    pub voters: Vec<Name>,
+    /// So many of them must store an entry.
+    pub size: usize,
+}
+
+impl LogQuorum {
+    pub fn of(voters: Voters<'_>) -> LogQuorum {
+        let counts = |voter: &&Member| matches!(voters.check(voter), Ok(()) | Err(Shortfall::Full));
+        let counting = voters.all().filter(counts).map(|voter| voter.node.clone());
+        LogQuorum { voters: counting.collect(), size: voters.quorum() }
     }
 }
 
@@ -75,8 +94,8 @@ impl Limit {
 }
 
 impl Limits {
-    pub fn of(reports: &BTreeMap<Name, Report>, log_nodes: usize) -> Limits {
-        Limits(of_views(reports).into_iter().chain(of_log(reports, log_nodes)).collect())
+    pub fn of(reports: &BTreeMap<Name, Report>, quorum: &LogQuorum) -> Limits {
+        Limits(of_views(reports).into_iter().chain(of_log(reports, quorum)).collect())
     }
 
     /// The bytes that inserts may still take on the last replica of a range.
@@ -121,9 +140,11 @@ fn of_views(reports: &BTreeMap<Name, Report>) -> Option<Limit> {
     best.min_by_key(Limit::end_bytes)
 }
 
-/// The log node with the most room in the majority that has the least.
-fn of_log(reports: &BTreeMap<Name, Report>, log_nodes: usize) -> Option<Limit> {
-    let limit_of = |(node, report): (&Name, &Report)| {
+/// The first disk without which the others are no quorum. A voter that counts and does not know its
+/// room is taken to have enough.
+fn of_log(reports: &BTreeMap<Name, Report>, quorum: &LogQuorum) -> Option<Limit> {
+    let limit_of = |node: &Name| {
+        let report = reports.get(node)?;
         Some(Limit {
             disk: Disk::Log,
             node: node.clone(),
@@ -131,9 +152,10 @@ fn of_log(reports: &BTreeMap<Name, Report>, log_nodes: usize) -> Option<Limit> {
             counted_bytes: report.in_log_bytes,
         })
     };
-    let mut limits = Vec::from_iter(reports.iter().filter_map(limit_of));
+    let mut limits = Vec::from_iter(quorum.voters.iter().filter_map(limit_of));
     limits.sort_by_key(Limit::end_bytes);
-    limits.into_iter().nth(log_nodes / 2)
+    let may_fill = quorum.voters.len().saturating_sub(quorum.size);
+    limits.into_iter().nth(may_fill)
 }
 
 impl fmt::Display for Shortage {
@@ -145,7 +167,7 @@ impl fmt::Display for Shortage {
                 "Delete facts, drop a graph or a database, or give the views larger disks",
             ),
             Disk::Log => {
-                ("the disks of most log nodes are", "Free space there, or run `beam log truncate`")
+                ("the disks that the log needs for a quorum are", "Free space there, or run `beam log truncate`")
             }
         };
         write!(
@@ -177,7 +199,7 @@ mod tests {
         NodeSpaceReply { log: None, views: room(room_bytes), instances: vec![view] }
     }
 
-    /// The most bytes that are admitted if these nodes report, of which three are log nodes.
+    /// The most bytes that are admitted if these nodes report, and the first three are voters, as far as they have a log.
     fn admitted(replies: Vec<NodeSpaceReply>) -> Option<u64> {
         let report = |(number, reply)| {
             (
@@ -185,7 +207,10 @@ mod tests {
                 Report::new(reply, Position::default(), None),
             )
         };
-        let limits = Limits::of(&replies.into_iter().enumerate().map(report).collect(), 3);
+        let reports = BTreeMap::from_iter(replies.into_iter().enumerate().map(report));
+        let voters = reports.iter().take(3).filter(|(_, report)| report.reply.log.is_some());
+        let quorum = LogQuorum { voters: voters.map(|(node, _)| node.clone()).collect(), size: 2 };
+        let limits = Limits::of(&reports, &quorum);
         (0..1000).find(|bytes| limits.shortage(0, bytes + 1).is_some())
     }
 
@@ -197,7 +222,9 @@ mod tests {
         let log =
             |room_bytes| NodeSpaceReply { log: room(room_bytes), ..NodeSpaceReply::default() };
         assert_eq!(admitted(vec![log(900), log(0), log(300), view(0, 800)]), Some(300));
-        assert_eq!(admitted(vec![log(0)]), None, "nodes that do not report may have room");
+        assert_eq!(admitted(vec![log(900), log(5)]), Some(5), "the third voter is down");
+        let with_spares = vec![log(5), log(6), log(7), log(900), log(900), log(900)];
+        assert_eq!(admitted(with_spares), Some(6));
     }
 
     #[test]
@@ -205,7 +232,7 @@ mod tests {
         let at = |appended_bytes, newest| Position { appended_bytes, newest: LogIndex(newest) };
         let first = Report::new(view(0, 400), at(50, 7), None);
         let behind = Report::new(view(0, 400), at(150, 8), Some(&first));
-        let limits = Limits::of(&[(Name::new("view").unwrap(), behind)].into(), 0);
+        let limits = Limits::of(&[(Name::new("view").unwrap(), behind)].into(), &LogQuorum::default());
         let is_certain = |bytes| limits.shortage(150, bytes).map(|shortage| shortage.is_certain);
         assert_eq!([100, 101, 201].map(is_certain), [None, Some(false), Some(true)]);
     }

@@ -2,15 +2,14 @@
 //!
 //! Replicas have the same data, so they fill together, and the drop that would free them must first
 //! pass all entries before it. So this node asks the log nodes and the views for their room, and
-//! admits an insert only if it fits on the last replica of each range, and on a majority of the log
-//! nodes. Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the
+//! admits an insert only if it fits on the last replica of each range, and on a quorum of the
+//! voters that [count](beam_control::redundancy). Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the
 //! disks cover what other api nodes admit meanwhile.
 //!
 //! The same reports give the size of a database for its [`quota`], and the [`uncommitted`]
 //! transactions whose parts take room in the [`accounts`] of their owners.
 //!
-//! All of it is approximate. No verdict depends on it, and a node that does not report is taken to
-//! have room.
+//! All of it is approximate. No verdict depends on it.
 
 mod accounts;
 mod ledger;
@@ -22,14 +21,16 @@ pub(crate) use ledger::Admitted;
 pub(crate) use quota::Quota;
 
 use accounts::{Accounts, Key};
+use beam_control::redundancy::LogSurvey;
+use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Uncommitted, no_room};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
 use beam_wire::{CallError, DatabaseId, Name, Role};
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use ledger::Ledger;
-use limits::{Limits, Report};
+use limits::{Limits, LogQuorum, Report};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +54,7 @@ pub(crate) struct Space {
     env: Env,
     peers: Peers,
     directory: Directory,
+    log: RemoteLog,
     datacenter: Name,
     ledger: Arc<Ledger>,
     known: Watched<SpaceState>,
@@ -83,9 +85,9 @@ impl SpaceState {
 }
 
 impl Space {
-    pub fn new(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> Space {
+    pub fn new(env: &Env, peers: Peers, directory: Directory, log: RemoteLog, datacenter: Name) -> Space {
         let (ledger, known, wanted) = Default::default();
-        Space { env: env.clone(), peers, directory, datacenter, ledger, known, wanted }
+        Space { env: env.clone(), peers, directory, log, datacenter, ledger, known, wanted }
     }
 
     /// Admits an entry that inserts so many bytes of facts, before compression. They count until
@@ -139,21 +141,30 @@ impl Space {
 
     /// Runs without end.
     pub async fn ask_regularly(self: Arc<Self>) {
+        let mut quorum = LogQuorum::default();
         loop {
             let (asked, before) = (self.env.now(), self.ledger.position());
-            let replies = self.ask(self.nodes([Role::Log, Role::View]), None).await;
+            let asking = self.ask(self.nodes([Role::Log, Role::View]), None);
+            let (replies, log) = join(asking, LogSurvey::glance(&self.env, &self.log)).await;
+            // During an election, the voters of the last leader stay in force.
+            if let Some(voters) = log.voters().filter(|voters| voters.leader().is_some()) {
+                quorum = LogQuorum::of(voters);
+            }
+            if is_planted(Bug::RoomOfAnyLogNode) {
+                let voters = Vec::from_iter(self.nodes([Role::Log]).into_iter().map(|at| at.node));
+                quorum = LogQuorum { size: voters.len().div_ceil(2), voters };
+            }
             self.known.update(|known| {
                 let report = |(node, reply): (Name, NodeSpaceReply)| {
                     let report = Report::new(reply, before, known.reports.get(&node));
                     (node, report)
                 };
                 let reports = replies.into_iter().map(report).collect();
-                let log_nodes = self.directory.nodes_everywhere(Role::Log).len();
                 let mut accounts = std::mem::take(&mut known.accounts);
                 accounts.retain(known.uncommitted(), asked);
                 *known = SpaceState {
                     asked: Some(asked),
-                    limits: Limits::of(&reports, log_nodes),
+                    limits: Limits::of(&reports, &quorum),
                     reports,
                     accounts,
                 };

@@ -6,7 +6,7 @@ use beam_wire::message::api::NodeStatus;
 use beam_wire::message::metrics::{ApiMetricsReply, NodeMetrics};
 use beam_wire::message::vitals::{NodeVitals, Vitals};
 use beam_wire::quic::{Lane, NodeAddress};
-use beam_wire::{Name, Role};
+use beam_wire::{Complaint, Name, Role};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
@@ -52,11 +52,9 @@ impl Status {
                 if self.silent().contains(&address.node) { RECONNECT_TIMEOUT } else { TIMEOUT };
             let status = match env.timeout(within, peers.peer(&address.target(), Lane::Calls)).await
             {
-                Ok(Ok(peer)) => {
-                    peer.ask(call, began + TIMEOUT).await.map_err(|error| error.message)
-                }
-                Ok(Err(error)) => Err(error.message),
-                Err(_) => Err("connecting timed out".to_owned()),
+                Ok(Ok(peer)) => peer.ask(call, began + TIMEOUT).await.map_err(Complaint::from),
+                Ok(Err(error)) => Err(error.into()),
+                Err(_) => Err(Complaint::plain("connecting timed out")),
             };
             NodeStatus { node: address.node, datacenter: address.datacenter, status }
         });

@@ -27,6 +27,11 @@ impl Newest {
         Newest(self.0.max(nodes.into_iter().filter_map(reported).max()))
     }
 
+    /// The entry, if any is known.
+    pub fn version(self) -> Option<Version> {
+        self.0
+    }
+
     /// Entries that a view has yet to apply.
     pub fn lag(self, view: &ViewStatusReply) -> u64 {
         // Entries of an earlier epoch that a view knows to be committed may have been lost in a

@@ -4,14 +4,17 @@ use super::conflict::ConflictDetector;
 use super::plan::{Layout, WantedRanges};
 use super::progress::{Progress, RepartitionStep, Waiting, next};
 use super::report::NodeReport;
+use crate::coverage::Newest;
+use crate::redundancy::{LOOK_EVERY, PATIENCE};
 use crate::verify::verify;
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::message::Call;
 use beam_wire::message::view::{Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
-use beam_wire::{CallError, Code, Name, Role};
+use beam_wire::{CallError, Code, Complaint, Name, Role, Version};
 use futures::future::join_all;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,23 +40,56 @@ impl Nodes {
     /// Asks every view node that DNS names for its views.
     pub async fn survey(&self) -> Vec<NodeReport> {
         let deadline = self.env.now() + NODE_TIMEOUT;
-        let asked =
-            self.directory.nodes_everywhere(Role::View).into_iter().map(|address| async move {
-                let views = self.ask(&address, ViewInstances { watch: false }, deadline).await;
-                let NodeAddress { node, datacenter, .. } = address;
-                let topology = self.directory.topology();
-                let is_in_read_region = topology
-                    .is_some_and(|topology| topology.get().read_regions.contains(&datacenter));
-                NodeReport {
-                    node,
-                    datacenter,
-                    is_in_read_region,
-                    views: views.map_err(|e| e.to_string()),
-                }
-            });
-        let mut reports = join_all(asked).await;
+        let addresses = self.directory.nodes_everywhere(Role::View);
+        let mut reports = join_all(addresses.iter().map(|at| self.report(at, deadline))).await;
         reports.sort_by(|a, b| (&a.datacenter, &a.node).cmp(&(&b.datacenter, &b.node)));
         reports
+    }
+
+    /// As [`Nodes::survey`], and watches the views that serve until they have reached the newest
+    /// version that any of them knows.
+    pub async fn survey_paces(&self) -> Vec<NodeReport> {
+        let reports = self.survey().await;
+        match Newest::of(reports.iter().flat_map(NodeReport::statuses)).version() {
+            Some(goal) => join_all(reports.into_iter().map(|first| self.watch(first, goal))).await,
+            None => reports,
+        }
+    }
+
+    /// Asks one node for its views, and watches those that serve until they have reached a goal.
+    /// Returns none if its address is unknown.
+    pub async fn paces_of(&self, node: &Name, goal: Version) -> Option<NodeReport> {
+        let first = self.report(&self.directory.find(node)?, self.env.now() + PATIENCE).await;
+        Some(self.watch(first, goal).await)
+    }
+
+    async fn watch(&self, first: NodeReport, goal: Version) -> NodeReport {
+        let Some(address) = self.directory.find(&first.node) else { return first };
+        let began = self.env.now();
+        let mut last = first.clone();
+        loop {
+            last.paces = last.paces_since(&first, goal, self.env.now() - began);
+            if last.paces.is_empty() || self.env.now() >= began + PATIENCE {
+                return last;
+            }
+            self.env.sleep(LOOK_EVERY).await;
+            last = self.report(&address, self.env.now() + PATIENCE).await;
+        }
+    }
+
+    async fn report(&self, address: &NodeAddress, deadline: Instant) -> NodeReport {
+        let views = self.ask(address, ViewInstances { watch: false }, deadline).await;
+        let NodeAddress { node, datacenter, .. } = address.clone();
+        let topology = self.directory.topology();
+        let is_in_read_region =
+            topology.is_some_and(|topology| topology.get().read_regions.contains(&datacenter));
+        NodeReport {
+            node,
+            datacenter,
+            is_in_read_region,
+            views: views.map_err(Complaint::from),
+            paces: BTreeMap::new(),
+        }
     }
 
     /// Repeats the next step until all nodes hold what the plan says. Calls `report` whenever the
@@ -71,7 +107,7 @@ impl Nodes {
         let mut conflicts = ConflictDetector::new(layout, targets);
         let mut is_verified = false;
         loop {
-            let nodes = self.survey().await;
+            let nodes = self.survey_paces().await;
             if let Some(conflict) = conflicts.check(targets, &nodes) {
                 let message = format!(
                     "stopped: another repartitioning is running: {conflict}. Decide on one number \

@@ -30,6 +30,6 @@ pub(crate) mod text;
 pub use conflict::Conflict;
 pub use execute::Nodes;
 pub use plan::{Impossible, Layout, Plan, Refused, WantedRanges, Warning, plan};
-pub use progress::{LAG_MAX, Progress, RepartitionStep, Waiting, next};
+pub use progress::{Progress, RepartitionStep, Waiting, next};
 pub use report::NodeReport;
 pub use takeover::{LogState, Takeover, Watch, is_surplus};

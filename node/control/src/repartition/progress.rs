@@ -4,11 +4,8 @@ use super::plan::{Layout, WantedRanges, old_views};
 use super::report::{NodeReport, missing_replicas, sorted};
 use crate::coverage::Newest;
 use beam_wire::message::view::{Served, ViewState};
-use beam_wire::{Name, Range, Space};
+use beam_wire::{Complaint, Name, Range, Space};
 use std::collections::BTreeSet;
-
-/// A new view that lags by more entries is not ready to take over.
-pub const LAG_MAX: u64 = 5_000;
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +43,7 @@ pub enum Waiting {
         /// The node.
         node: Name,
         /// Why its views are unknown.
-        error: String,
+        error: Complaint,
     },
     /// The node refused an order, and gets it again.
     OrderRefused {
@@ -123,7 +120,7 @@ pub fn next(
         };
         let entries = newest.lag(&view.status);
         match (view.status.state, view.copied) {
-            (ViewState::Serving, _) if entries <= LAG_MAX => progress.serving += 1,
+            _ if report.counts(view) => progress.serving += 1,
             (ViewState::Booting, Some(records)) => {
                 progress.waiting.push(Waiting::Copying { node: node(), records })
             }

@@ -1,9 +1,12 @@
 //! What nodes with views report.
 
 use crate::coverage::{RangeReplicas, ViewReport, replicas};
-use beam_wire::message::view::{Served, ViewInstancesReply, ViewState, ViewStatusReply};
-use beam_wire::{Name, Range, Space};
-use std::collections::BTreeSet;
+use crate::redundancy::{view_counts, view_pace};
+use beam_wire::message::health::Pace;
+use beam_wire::message::view::{Instance, Served, ViewInstancesReply, ViewState, ViewStatusReply};
+use beam_wire::{Complaint, Name, Range, Space, Version};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// A node that holds views, and what it reported.
 #[derive(Clone, Debug)]
@@ -15,7 +18,9 @@ pub struct NodeReport {
     /// Whether that is a read region, where one replica of each range is enough.
     pub is_in_read_region: bool,
     /// The views of the node, or why they are unknown.
-    pub views: Result<ViewInstancesReply, String>,
+    pub views: Result<ViewInstancesReply, Complaint>,
+    /// The views that were watched and have missed the goal, by their numbers.
+    pub paces: BTreeMap<u64, Pace>,
 }
 
 impl NodeReport {
@@ -26,9 +31,39 @@ impl NodeReport {
             .is_ok_and(|reply| reply.instances.is_empty() && reply.topology.is_empty())
     }
 
+    /// Whether one of its views counts as a replica now.
+    pub(super) fn counts(&self, view: &Instance) -> bool {
+        view_counts(&view.status, self.paces.get(&view.number).copied())
+    }
+
+    /// The ranges of each of its views that counts as a replica now.
+    pub fn counting(&self) -> impl Iterator<Item = &[Served]> {
+        self.instances().filter(|view| self.counts(view)).map(|view| &view.status.serves[..])
+    }
+
+    /// The paces of its serving views, which were watched since the report `first`.
+    pub(super) fn paces_since(
+        &self,
+        first: &NodeReport,
+        goal: Version,
+        watched: Duration,
+    ) -> BTreeMap<u64, Pace> {
+        let pace = |view: &Instance| {
+            let before = first.instances().find(|before| before.number == view.number);
+            let pace = view_pace(goal, &before.unwrap_or(view).status, &view.status, watched)?;
+            Some((view.number, pace))
+        };
+        let serving = self.instances().filter(|view| view.status.state == ViewState::Serving);
+        serving.filter_map(pace).collect()
+    }
+
+    fn instances(&self) -> impl Iterator<Item = &Instance> {
+        self.views.iter().flat_map(|reply| &reply.instances)
+    }
+
     /// The status of each of its views; none if it does not respond.
     pub(super) fn statuses(&self) -> impl Iterator<Item = &ViewStatusReply> {
-        self.views.iter().flat_map(|reply| &reply.instances).map(|view| &view.status)
+        self.instances().map(|view| &view.status)
     }
 
     pub(super) fn spaces(&self) -> Vec<Space> {

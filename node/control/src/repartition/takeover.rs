@@ -10,11 +10,9 @@
 //! about this node.
 
 use super::report::{NodeReport, sorted};
-use crate::coverage::Newest;
 use crate::coverage::lacks_replica;
 use crate::partitions::covers;
 use beam_wire::Name;
-use beam_wire::message::view::ViewStatusReply;
 use beam_wire::message::view::{Served, ViewState};
 use beam_wire::topology::{Node, SPARE_AFTER, Topology};
 use std::collections::BTreeMap;
@@ -68,7 +66,8 @@ impl Watch {
         let comes_first = |node: &&NodeReport| node.is_free_spare() && node.node < spare.name;
         let is_repartitioned = |node: &&NodeReport| node.statuses().count() > 1;
         let is_taking_over = |node: &&NodeReport| {
-            topology.is_spare(&node.node)
+            // Its file still calls it a spare. `topology` does not, after the exchange.
+            node.views.as_ref().is_ok_and(|reply| reply.topology.is_empty())
                 && node.statuses().any(|view| view.state == ViewState::Booting)
         };
         if neighbours
@@ -115,7 +114,7 @@ impl Watch {
 }
 
 /// Whether the other nodes of its datacenter serve all that a node holds, as often as the topology
-/// plans, and follow the log closely.
+/// plans, with views that count.
 pub fn is_surplus(
     own: &Node,
     held: &[Served],
@@ -127,11 +126,7 @@ pub fn is_surplus(
             && report.node != own.name
             && !topology.is_spare(&report.node)
     };
-    let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
-    let is_sound =
-        |view: &&ViewStatusReply| view.state == ViewState::Serving && !newest.lags_far(view);
-    let views = reports.iter().filter(stays).flat_map(NodeReport::statuses).filter(is_sound);
-    let holders = Vec::from_iter(views.map(|view| &view.serves[..]));
+    let holders = Vec::from_iter(reports.iter().filter(stays).flat_map(NodeReport::counting));
     !lacks_replica(topology, &own.datacenter, held, &holders, 1)
 }
 

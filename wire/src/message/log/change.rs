@@ -113,7 +113,7 @@ pub struct Plan {
     /// Why the change is refused unless [`Apply::force`] is set.
     pub refused: Option<String>,
     /// Why the change is impossible.
-    pub impossible: Option<String>,
+    pub impossible: Option<crate::Complaint>,
 }
 
 call!(LogChange -> LogChangeReply);

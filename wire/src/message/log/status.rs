@@ -1,7 +1,9 @@
 //! What a log node reports of itself.
 
 use crate::ids::{Epoch, LogIndex, Name};
+use crate::{Complaint, Problem, previous_release};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// Returns the state of a log node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +37,7 @@ pub struct LogInfoReply {
 
 /// A member of the Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "SentMember", into = "SentMember")]
 pub struct Member {
     /// The node.
     pub node: Name,
@@ -46,6 +49,59 @@ pub struct Member {
     pub voter: bool,
     /// The highest index that is replicated to it. Only the leader reports this.
     pub matched: Option<LogIndex>,
+    /// Only the leader reports this, and only together with `matched`.
+    pub lag: Option<Lag>,
+}
+
+/// The committed entries that a member lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lag {
+    /// Their size, which is estimated for older entries.
+    pub bytes: u64,
+    /// The time since the oldest of them was committed.
+    pub age: Duration,
+}
+
+/// A [`Member`] on the wire.
+type SentMember = (Name, Name, u64, bool, Replicated);
+
+/// The first two variants are encoded as the `Option` that 0.3.0 has in this place.
+#[derive(Serialize, Deserialize)]
+enum Replicated {
+    Unknown,
+    UpTo(LogIndex),
+    WithLag(LogIndex, Lag),
+}
+
+impl From<Member> for SentMember {
+    fn from(Member { node, datacenter, raft_id, voter, matched, lag }: Member) -> SentMember {
+        let replicated = match (matched, lag) {
+            (None, _) => Replicated::Unknown,
+            (Some(index), Some(lag)) if !previous_release::is_reader() => {
+                Replicated::WithLag(index, lag)
+            }
+            (Some(index), _) => Replicated::UpTo(index),
+        };
+        (node, datacenter, raft_id, voter, replicated)
+    }
+}
+
+impl From<SentMember> for Member {
+    fn from((node, datacenter, raft_id, voter, replicated): SentMember) -> Member {
+        let (matched, lag) = match replicated {
+            Replicated::Unknown => (None, None),
+            Replicated::UpTo(index) => (Some(index), None),
+            Replicated::WithLag(index, lag) => (Some(index), Some(lag)),
+        };
+        Member { node, datacenter, raft_id, voter, matched, lag }
+    }
+}
+
+impl LogInfoReply {
+    /// Whether the node takes itself for the leader.
+    pub fn leads(&self) -> bool {
+        self.leader.as_ref() == Some(&self.node)
+    }
 }
 
 call!(LogInfo -> LogInfoReply);
@@ -76,12 +132,26 @@ pub struct LogStatusReply {
     pub lease_ms: u32,
     /// The round trips to the log nodes that it is connected to.
     pub round_trips: Vec<RoundTrip>,
-    /// Problems, one sentence each.
-    pub warnings: Vec<String>,
+    /// What is wrong with the node.
+    pub warnings: Vec<Complaint>,
 }
 
-/// How the warning of a leader begins whose entries reach no majority.
-pub const STALLED_LEADER: &str = "this leader needs more than 2 s to commit an entry";
+impl LogStatusReply {
+    /// The warning about a problem, if the node has it.
+    pub fn warning(&self, problem: &Problem) -> Option<&Complaint> {
+        self.warnings.iter().find(|warning| warning.is(problem))
+    }
+
+    /// Whether the node warns of this problem.
+    pub fn has(&self, problem: &Problem) -> bool {
+        self.warning(problem).is_some()
+    }
+
+    /// Whether the node has found damage in its log, whether or not it still votes.
+    pub fn is_damaged(&self) -> bool {
+        self.has(&Problem::DamagedLog) || self.has(&Problem::DamagedSegment)
+    }
+}
 
 /// The start of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,6 @@
 //! What log nodes remember of one another, so that a node notices when its disk has gone back in
 //! time.
 
-use super::LogStatusReply;
 use crate::ids::LogIndex;
 use serde::{Deserialize, Serialize};
 
@@ -35,20 +34,3 @@ pub struct LogWitnessReply {
 }
 
 call!(LogWitness -> LogWitnessReply);
-
-/// The beginning of the [warning](LogStatusReply::warnings) of a node that has less than it has
-/// promised. It never changes.
-pub const OLDER_DISK: &str = "its disk is an older copy";
-/// The beginning of the warning of a node that still works, but has a damaged entry. It never
-/// changes.
-pub const SCAN_FOUND_DAMAGE: &str = "a scan has found damage";
-/// A part of the warning and of the refusals of a node that is out of service because its log is
-/// damaged. It never changes.
-pub const DAMAGED_LOG: &str = "A damaged log is not served";
-
-impl LogStatusReply {
-    /// Whether the node has less than it has promised. It then counts for no quorum.
-    pub fn has_older_disk(&self) -> bool {
-        self.warnings.iter().any(|warning| warning.starts_with(OLDER_DISK))
-    }
-}

@@ -1,12 +1,12 @@
-//! Whether the cluster can do without a node now. Pure: what the others say of themselves in, the
-//! reason to wait out.
+//! What a node that is told to stop must wait for.
 //!
 //! A node waits only for what the topology can give. So the only replica of a partition, or one of
 //! two voters, never waits.
 
-use crate::coverage::text::list;
+use super::{Shortfall, Voters};
 use crate::partitions::{covers, describe};
 use beam_wire::Name;
+use beam_wire::message::log::Member;
 use beam_wire::message::view::Served;
 use beam_wire::topology::{Node, Topology};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,8 @@ pub struct Duties {
     pub serves: Vec<Served>,
 }
 
-/// The nodes that are ready and will not stop unasked, with the ranges of their views.
+/// The nodes that are ready and will not stop unasked, with the ranges of those of their views that
+/// [count](super::view_counts).
 pub type Staying = BTreeMap<Name, Vec<Served>>;
 
 impl Duties {
@@ -33,17 +34,29 @@ impl Duties {
             .collect()
     }
 
-    /// Why the node must not stop yet, as a clause.
-    pub fn obstacle(&self, own: &Node, topology: &Topology, staying: &Staying) -> Option<String> {
-        let majority = self.voters.len() / 2 + 1;
-        let others = self.voters.iter().filter(|voter| **voter != own.name);
-        let (sound, unsound): (Vec<&Name>, Vec<&Name>) =
-            others.partition(|voter| staying.contains_key(*voter));
-        if self.voters.len() > majority && sound.len() < majority {
-            return Some(format!(
-                "the log would have no quorum until {} is ready",
-                list(&unsound, "or")
-            ));
+    /// Whether the other voters could be a majority.
+    pub fn needs_quorum(&self) -> bool {
+        self.voters.len() > 2
+    }
+
+    /// Why the node must not stop yet, as a clause. `voters` are none if no quorum has confirmed a
+    /// goal.
+    pub fn obstacle(
+        &self,
+        own: &Node,
+        topology: &Topology,
+        voters: Option<Voters<'_>>,
+        staying: &Staying,
+    ) -> Option<String> {
+        if self.needs_quorum() {
+            let Some(voters) = voters else { return Some("the log has no quorum now".into()) };
+            let check = |voter: &Member| {
+                voters.check(voter)?;
+                if staying.contains_key(&voter.node) { Ok(()) } else { Err(Shortfall::Unsettled) }
+            };
+            if let Err(no_quorum) = voters.keep_quorum(&own.name, check) {
+                return Some(no_quorum.to_string());
+            }
         }
 
         let replicas = self.replicas(own, topology);
@@ -83,38 +96,14 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_waits_for_a_majority_of_the_others() {
-        let topology = example();
-        let own = Node { name: name("a"), ..topology.nodes[0].clone() };
-        let table = [
-            ("a b c", "b c", None),
-            ("a b c", "b learner", Some("c")),
-            ("a b c d e", "b c d", None),
-            ("a b c d e", "b c", Some("d or e")),
-            ("a b c d", "b c", Some("d")),
-            ("a b", "", None),
-            ("", "", None),
-        ];
-        for (voters, staying, awaited) in table {
-            let duties = Duties {
-                voters: voters.split_whitespace().map(name).collect(),
-                serves: Vec::new(),
-            };
-            let staying = staying.split_whitespace().map(|node| (name(node), Vec::new())).collect();
-            let expected =
-                awaited.map(|nodes| format!("the log would have no quorum until {nodes} is ready"));
-            assert_eq!(duties.obstacle(&own, &topology, &staying), expected, "{voters}");
-        }
-    }
-
-    #[test]
     fn a_view_waits_for_a_replica_that_is_as_near_as_the_topology_has_one() {
         let mut topology = example();
         let own = topology.node(&name("view-va-1a")).unwrap().clone();
         topology.nodes.push(Node { name: name("spare"), serves: Vec::new(), ..own.clone() });
         let duties = Duties { voters: BTreeSet::new(), serves: own.serves.clone() };
         let may_stop = |topology: &Topology, staying: &str, serves: &[Served]| {
-            duties.obstacle(&own, topology, &[(name(staying), serves.to_vec())].into()).is_none()
+            let staying = [(name(staying), serves.to_vec())].into();
+            duties.obstacle(&own, topology, None, &staying).is_none()
         };
 
         assert!(may_stop(&topology, "view-va-1b", &own.serves));
