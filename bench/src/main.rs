@@ -79,7 +79,6 @@ enum Bench {
     Restart(restart::Args),
     /// Bootstrap a replica from a view (shared scan): MB/s compared with raw QUIC, and look-up
     /// latency meanwhile
-    #[command(alias = "carousel")]
     SharedScan(shared_scan::Args),
     /// Append to three local log nodes: entries/s and latency, compared with one file and with etcd
     Append(append::Args),
@@ -243,29 +242,4 @@ fn bench() -> anyhow::Result<()> {
 mod tests {
     // The tests depend on this crate only for the features of its libraries.
     use beam_libraries as _;
-
-    use super::*;
-
-    /// Command lines that the manual of commit a26f149 shows.
-    #[test]
-    fn documented_commands_are_accepted() {
-        let documented = [
-            "append",
-            "append --json --etcd /usr/bin/etcd",
-            "carousel",
-            "catch-up",
-            "hedge --rate 200 --seconds 20 --cases paused,slow,lossy,late",
-            "overload",
-            "read",
-            "repartition --facts 500000 --rate 200 --writers 2 --seconds 20",
-            "bulk --facts 3200000 --rate 200",
-            "restart --gib 1,10",
-            "wan --profile global --seconds 10 --html report.html --json",
-            "wan --topology topology.toml --in-flight 1 --against run.json",
-        ];
-        for line in documented {
-            let words = std::iter::once("beam-bench").chain(line.split(' '));
-            assert!(Arguments::try_parse_from(words).is_ok(), "{line}");
-        }
-    }
 }

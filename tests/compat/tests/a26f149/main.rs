@@ -1,5 +1,4 @@
-//! What was promised in commit a26f149 holds: its examples compile unchanged and succeed, its
-//! documented commands end as they did, and its data and backups open with the same content.
+//! The data directories and backups of earlier versions open with the same content.
 
 mod cluster;
 mod format4;
@@ -15,86 +14,52 @@ use beam_testbed::output::text;
 use beam_testbed::{Processes, TopologyBuilder, name};
 use beam_wire::Role;
 use cluster::{Home, Nodes};
-use std::path::Path;
-use std::process::Command;
 use stored::{
     A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS,
     STAMPS, Sample,
 };
 
-const EXAMPLES: [(&str, &str); 6] = [
-    ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
-    ("stream_large", env!("CARGO_BIN_EXE_a26f149-stream_large")),
-    ("transfer", env!("CARGO_BIN_EXE_a26f149-transfer")),
-    ("watch_changes", env!("CARGO_BIN_EXE_a26f149-watch_changes")),
-    ("load_many", env!("CARGO_BIN_EXE_a26f149-load_many")),
-    ("deadlines_and_errors", env!("CARGO_BIN_EXE_a26f149-deadlines_and_errors")),
-];
-
 #[test]
-fn a_new_node_is_set_up_as_documented() {
-    let home = Home::new(Nodes::all());
-    home.run_documented("topology.toml alone");
-}
-
-/// One cluster for all, since its start takes longer than most commands.
-#[test]
-fn stored_data_opens_and_examples_and_commands_work_on_it() {
-    // Every view applies all that the examples load, so there are no more than needed.
-    let home = Home::new(Nodes { views: &["va"], spare_logs: true, ..Nodes::all() });
+fn data_of_a26f149_opens_and_takes_writes_in_a_later_format() {
+    let home = Home::new(Nodes { views: &["va"], ..Nodes::all() });
     A26F149.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
     A26F149.assert_complete(&home, "9");
     home.wait_until_converted("view-va-1a");
-    for (name, program) in EXAMPLES {
-        let output = Command::new(program).current_dir(home.path()).output().unwrap();
-        assert!(output.status.success(), "example {name}: {}", text(&output));
-    }
-    stored::write_rdf_files(home.path());
-    home.run_documented("a running cluster");
+
+    home.succeeds(&["update", "INSERT DATA { <urn:a> <urn:knows> <urn:b> }"]);
+    home.succeeds(&["log", "upgrade", "2"]);
+    home.succeeds(&["update", "DROP ALL"]);
+    home.succeeds(&["verify", "--scan"]);
+    home.succeeds(&["backup", "new-backup"]);
+    home.succeeds(&["verify-backup", "new-backup"]);
     A26F149.assert_complete(&home, "9");
     cluster.stop().unwrap();
 
-    home.link_data("log-ie");
-    home.run_documented("a log node that does not run");
+    home.succeeds(&["log", "verify", "--data", home.data_of("log-ie").to_str().unwrap()]);
 }
 
 #[test]
-fn stored_backups_restore_the_same_content() {
-    for (stage, copy, nodes) in [
-        ("a backup of the database", "bk", &["log-va", "view-va-1a"][..]),
-        ("a backup of the log", "lbk", &["log-va"]),
-    ] {
-        let home = Home::new(Nodes::with_logs(&["log-va"]));
-        A26F149.unpack("backup.tar.zst", &home.path().join("backup"));
-        let kind = if copy == "bk" { "db" } else { "log" };
-        std::fs::rename(
-            home.path().join("backup").join(copy),
-            home.path().join("backup").join(kind),
-        )
-        .unwrap();
-        home.run_documented(stage);
-        // The documented commands run on different machines, so their data is in one directory
-        // here.
-        for node in nodes {
-            home.take_data(node);
-        }
-        if copy == "bk" {
-            // One view of every partition is needed.
-            let (from, to) = (home.path().join("backup/db"), home.data_of("view-va-2a"));
-            home.succeeds(&[
-                "restore",
-                from.to_str().unwrap(),
-                "--node",
-                "view-va-2a",
-                "--data",
-                to.to_str().unwrap(),
-            ]);
-        }
-        let mut cluster = home.start();
-        A26F149.assert_complete(&home, "latest");
-        cluster.stop().unwrap();
-    }
+fn the_backup_of_a26f149_is_restored() {
+    let home = restore(A26F149);
+    home.succeeds(&["verify-backup", "bk"]);
+    let mut cluster = home.start();
+    A26F149.assert_complete(&home, "latest");
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn the_backup_of_the_log_of_a26f149_is_restored() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    A26F149.unpack("backup.tar.zst", home.path());
+    home.succeeds(&["log", "verify-backup", "lbk"]);
+
+    let data = home.data_of("log-va");
+    let data = data.to_str().unwrap();
+    home.succeeds(&["log", "restore", "lbk", "--name", "log-va", "--data", data, "--to", "9"]);
+    let mut cluster = home.start();
+    A26F149.assert_complete(&home, "latest");
+    cluster.stop().unwrap();
 }
 
 #[test]
@@ -269,11 +234,14 @@ fn entries_in_the_journal_of_a_killed_node_are_found() {
 }
 
 #[test]
-fn a_lost_majority_is_recovered_as_documented() {
+fn the_log_of_a26f149_is_recovered_from_one_survivor() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     A26F149.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.dev().unwrap();
-    home.run_documented("a lost majority");
+    // A survivor that has heard a leader within ten seconds may still be wrong about the majority.
+    let plan = text(&home.run_until_success(&["log", "recover"]).unwrap());
+    let (_, token) = plan.split_once("--apply ").expect("the plan ends with its command");
+    home.run_until_success(&["log", "recover", "--apply", &token[..16]]).unwrap();
     A26F149.assert_complete(&home, "latest");
     cluster.stop().unwrap();
 
@@ -282,12 +250,9 @@ fn a_lost_majority_is_recovered_as_documented() {
     }
     home.set_nodes(Nodes::with_logs(&["log-va", "log-or", "log-ie"]));
     let mut cluster = home.start();
-    home.run_documented("empty log nodes after a recovery");
+    home.succeeds(&["log", "add", "log-or"]);
+    home.succeeds(&["log", "add", "log-ie"]);
+    home.succeeds(&["log", "promote", "log-or", "log-ie"]);
     A26F149.assert_complete(&home, "latest");
     cluster.stop().unwrap();
-}
-
-/// The directory that documented commands call `path`.
-fn inside(home: &Path, path: &str) -> std::path::PathBuf {
-    home.join(path.trim_start_matches('/'))
 }

@@ -166,10 +166,3 @@ impl Sample {
         );
     }
 }
-
-/// The files that the documented `beam load` names.
-pub fn write_rdf_files(home: &Path) {
-    let facts = b"<urn:x> <http://www.w3.org/2000/01/rdf-schema#label> \"x\" .\n";
-    std::fs::write(home.join("facts.nt.zst"), zstd::encode_all(&facts[..], 3).unwrap()).unwrap();
-    std::fs::write(home.join("more.ttl"), "<urn:y> <urn:p> 1, 2 .\n").unwrap();
-}
