@@ -242,4 +242,16 @@ fn bench() -> anyhow::Result<()> {
 mod tests {
     // The tests depend on this crate only for the features of its libraries.
     use beam_libraries as _;
+
+    use super::*;
+
+    #[test]
+    fn command_lines_of_the_docs_of_0_3_0_are_accepted() {
+        let documented = include_str!("../../tests/compat/0.3.0/bench.txt");
+        for line in documented.lines().filter(|line| !line.starts_with('#')) {
+            if let Err(error) = Arguments::try_parse_from(line.split(' ')) {
+                panic!("{line}: {error}");
+            }
+        }
+    }
 }

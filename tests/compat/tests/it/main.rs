@@ -1,8 +1,10 @@
-//! The data directories and backups of earlier versions open with the same content.
+//! The data directories and backups of earlier versions open with the same content, and
+//! [programs] that follow the docs of 0.3.0 keep working.
 
 mod cluster;
 mod format4;
 mod format5;
+mod programs;
 mod released;
 mod released_40c6d41e;
 mod released_be7b15a6;
