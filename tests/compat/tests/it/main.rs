@@ -7,6 +7,7 @@ mod format5;
 mod programs;
 mod released;
 mod released_40c6d41e;
+mod released_7d04a5d5;
 mod released_be7b15a6;
 mod restore_from;
 mod stopped;

@@ -73,6 +73,9 @@ pub const RELEASED_40C6D41E: Sample = Sample("../../../shared/compat/40c6d41e");
 /// What commit be7b15a6 has stored, also beside the repository.
 pub const RELEASED_BE7B15A6: Sample = Sample("../../../shared/compat/be7b15a6");
 
+/// What commit 7d04a5d5, version 0.3.0, has stored, also beside the repository.
+pub const RELEASED_7D04A5D5: Sample = Sample("../../../shared/compat/7d04a5d5");
+
 impl Sample {
     /// Returns the sample if its folder exists, and otherwise reports the test as skipped.
     pub fn or_skip(self) -> Option<Sample> {
