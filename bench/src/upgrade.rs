@@ -7,11 +7,13 @@
 
 use crate::cluster::Cluster;
 use crate::figures::Figures;
+use crate::operator::Operator;
 use crate::traffic::{self, Begun, Traffic, all_agree};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, FACTS_PER_TRANSACTION, Position, Term};
+use beam_control::upgrade::survey;
 use beam_testbed::eventually;
-use beam_wire::command::{BULK_FORMAT, FORMAT};
+use beam_wire::command::FORMAT;
 use beam_wire::{Name, Role};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +21,7 @@ use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The `beam` of the earlier release
+    /// The `beam` of the earlier release, 0.3.0 or later
     #[arg(long, value_name = "PATH")]
     from: PathBuf,
     #[command(flatten)]
@@ -70,38 +72,40 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
         restart(cluster, old, &node.name).await.with_context(|| cluster.processes.describe())?;
         summaries.compare().await.with_context(|| format!("after the upgrade of {}", node.name))?;
     }
-    begun.push((format!("command format {FORMAT}"), env.now()));
-    // Formats come one at a time. The old program may have had any of them, even the newest.
-    for format in BULK_FORMAT..=FORMAT {
+    let released = format_in_force(cluster).await?;
+    for format in released + 1..=FORMAT {
+        begun.push((format!("command format {format}"), env.now()));
         let upgrade = cluster.processes.home.command(&["log", "upgrade", &format.to_string()]);
-        match succeeds(cluster, upgrade).await {
-            Ok(()) => env.sleep(CALM).await,
-            Err(refusal) if refusal.to_string().contains("is in force already") => {}
-            Err(error) => return Err(error),
-        }
+        succeeds(cluster, upgrade).await?;
+        env.sleep(CALM).await;
+        summaries.compare().await.with_context(|| format!("with command format {format}"))?;
     }
-    for view in topology.nodes_with(Role::View) {
-        let rest = cluster.processes.home.data_of(view.name.as_str()).join("view/facts");
-        let converted =
-            eventually(format!("{} has converted its files", view.name)).within(STEP_WITHIN);
-        converted.sees(async || Ok(rest.exists()), |exists| !exists).await?;
-    }
-    summaries.compare().await.context("after the conversion")?;
     begun.push(("after".to_owned(), env.now()));
     env.sleep(CALM).await;
     Ok(begun)
 }
 
-/// Stops a node, starts it with the new program, and waits until `beam status` of the old program
-/// is content.
+async fn format_in_force(cluster: &Cluster) -> Result<u16> {
+    let operator = Operator::of(&cluster.processes);
+    let (peers, views) = operator.nodes(Role::View)?;
+    let found = survey(&cluster.env, &peers, &views, &operator.log(0)?).await;
+    found.in_force.context("no view reports the command format")
+}
+
+/// Stops a node, starts it with the new program, and waits until `beam status` of both programs is
+/// content.
 async fn restart(cluster: &mut Cluster, old: &Path, node: &Name) -> Result<()> {
     let mut process = cluster.processes.take(node)?;
     cluster.env.blocking(move || process.stop()).await?;
     cluster.processes.run(node)?;
     cluster.wait_until_applied(STEP_WITHIN).await?;
-    let status =
-        async || Ok(succeeds(cluster, cluster.processes.home.command_of(old, &["status"])).await);
-    eventually("the cluster is healthy").within(STEP_WITHIN).sees(status, Result::is_ok).await?
+    for program in [old, &std::env::current_exe()?] {
+        let command = || cluster.processes.home.command_of(program, &["status"]);
+        let status = async || Ok(succeeds(cluster, command()).await);
+        let healthy = eventually("the cluster is healthy").within(STEP_WITHIN);
+        healthy.sees(status, Result::is_ok).await??;
+    }
+    Ok(())
 }
 
 async fn succeeds(cluster: &Cluster, mut command: Command) -> Result<()> {

@@ -4,7 +4,7 @@
 # BEAM_BENCH names a `beam-bench` that is already built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-released=$(tests/deploy/build-released.sh "${1:-be7b15a6}")
+released=$(tests/deploy/build-released.sh "${1:-7d04a5d5}")
 
 [[ -z ${BEAM_BENCH:-} ]] || exec "$BEAM_BENCH" upgrade --from "$released" "${@:2}"
 cargo run --release -p beam-bench -- upgrade --from "$released" "${@:2}"

@@ -1,0 +1,1 @@
+"""The parts of ../rolling_upgrade.py."""
