@@ -29,6 +29,12 @@ pub(crate) use listed;
 listed! {
     /// A mistake that the simulator must find. `beam-sim --find` searches a seed for each.
     Bug {
+        /// A view without `view.txt` counts as discarded, and its files are deleted.
+        AbsenceTakenForDiscard,
+        /// A log takes a lost journal for an empty one, and its applied index for a snapshot.
+        LostJournalTakenForEmpty,
+        /// A node deletes the views that its list of views lacks.
+        UnlistedViewRemoved,
         /// A recovery does not look at the views, and they cannot go back to an earlier version.
         RecoveryIgnoresViews,
         /// After a recovery, a reader continues inside the survivor's uncommitted entries, although

@@ -36,6 +36,12 @@ impl MachineState {
         })
     }
 
+    /// Whether this state is that of a snapshot. A truncation that is applied from the log removes
+    /// only entries before itself.
+    pub fn is_of_snapshot(&self) -> bool {
+        self.truncated == self.applied
+    }
+
     /// The newest membership.
     pub fn membership(&self) -> StoredMembership {
         self.memberships.last().cloned().unwrap_or_default()

@@ -1,9 +1,9 @@
 //! Reads a whole log from disk, and reports all damage. The node must not run meanwhile.
 
 use super::error::StoreError;
-use super::files::journal::Journal;
+use super::files::journal::FoundJournal;
 use super::files::metadata::{Metadata, MetadataFile, SealedSegment};
-use super::files::open::{check_committed, check_size, has_log, missing_file};
+use super::files::open::{check_committed, check_size, check_unlisted, has_log, missing_file};
 use super::files::segment::Segment;
 use super::read_budget::ReadBudget;
 use crate::types::LogId;
@@ -66,6 +66,10 @@ pub fn verify(
         Ok(opened) => opened,
         Err(e) => return verified.add_damage(e).map(|()| verified),
     };
+    // Older metadata would have a sealed segment opened for writing.
+    if let Err(e) = check_unlisted(&disk, &metadata) {
+        return verified.add_damage(e).map(|()| verified);
+    }
     verified.segments = metadata.segments.len();
     for i in 0..verified.segments {
         progress(Progress { segments: i, of: verified.segments });
@@ -75,7 +79,8 @@ pub fn verify(
     }
     // The journal continues the segments, so only intact ones tell whether it is complete.
     if verified.damages.is_empty() {
-        match Journal::open(disk, 0, verified.last.max(metadata.purged).map(|id| id.index)) {
+        let known = verified.last.max(metadata.purged).map(|id| id.index);
+        match FoundJournal::read(&*disk, metadata.journal_blocks, known) {
             Ok(journal) => {
                 let entries = journal.entries();
                 verified.add_entries(entries.len(), entries.last().map(|entry| entry.log_id));

@@ -4,6 +4,7 @@ mod crash;
 mod damage;
 mod full_disk;
 mod journal;
+mod lost_files;
 mod machine;
 mod members;
 mod messages;

@@ -1,7 +1,7 @@
 //! The log store: appending, reading, removing, and opening logs of any state.
 
 use super::*;
-use crate::storage::files::metadata::{METADATA, METADATA_FORMAT};
+use crate::storage::files::metadata::{FORMAT_WITHOUT_JOURNAL, METADATA, METADATA_FORMAT};
 use crate::storage::files::segment_rows::{RUNS, SINGLES};
 use crate::storage::format::entry::tests::encode_single;
 use crate::storage::format::run::decode_run;
@@ -417,17 +417,31 @@ fn an_earlier_version_refuses_a_log_with_new_entries() {
             {
                 // Only durable changes count.
                 let disk = disk.copy();
-                assert!(has_runs(&disk) && has_format(&disk, METADATA_FORMAT));
+                assert!(has_runs(&disk) && has_format(&disk, FORMAT_WITHOUT_JOURNAL));
                 break;
             }
             disk.crash([Loss::Torn, Loss::Unsynced, Loss::Nothing][n as usize % 3]);
             assert!(
-                !has_runs(&disk) || has_format(&disk, METADATA_FORMAT),
+                !has_runs(&disk) || has_format(&disk, FORMAT_WITHOUT_JOURNAL),
                 "power failed before operation {n}"
             );
             n += 1;
         }
         assert!(n > 5, "only {n} operations");
+    });
+}
+
+/// Prevents a node from being unable to go back to 0.3.0 after a clean stop.
+#[test]
+fn only_a_log_whose_journal_is_in_use_has_the_newest_format() {
+    run(async {
+        let disk = disk();
+        let mut store = open_with_journal(&disk, 8).await.unwrap();
+        append(&mut store, [data(1, 0)]).await.unwrap();
+        assert!(has_format(&disk.copy(), METADATA_FORMAT));
+        store.close().await.unwrap();
+        assert!(has_format(&disk, FORMAT_WITHOUT_JOURNAL));
+        assert_eq!(all(&open(&disk).await.unwrap()).await, [data(1, 0)]);
     });
 }
 
@@ -517,10 +531,10 @@ fn metadata_of_an_unknown_format_is_refused() {
         let disk = disk();
         filled(&disk, 1).await.close().await.unwrap();
         change_meta(&disk, |table| {
-            table.insert("format", &5u32.to_le_bytes()[..]).unwrap();
+            table.insert("format", &6u32.to_le_bytes()[..]).unwrap();
         });
         let error = open(&disk).await.err().unwrap().to_string();
-        let wanted = "meta has format 5, but this version of Beam reads up to 4: start the \
+        let wanted = "meta has format 6, but this version of Beam reads up to 5: start the \
                       version that wrote it";
         assert_eq!(error, wanted);
     });

@@ -48,8 +48,9 @@ pub fn verify(args: Verify) -> Result<()> {
     for damage in &found.damages {
         args.report.line(damage);
     }
+    let verdict = if found.damages.is_empty() { "intact" } else { "still readable" };
     args.report.line(format_args!(
-        "intact: {} in {}",
+        "{verdict}: {} in {}",
         count(found.entries, "entry"),
         count(found.segments as u64, "segment")
     ));

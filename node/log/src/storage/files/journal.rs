@@ -11,10 +11,20 @@
 //!
 //! Remains are read at every block, also in the middle of what was a body. So the journal takes no
 //! body that would pass for a record there.
+//!
+//! A journal that has lost entries must not pass for an empty one, nor for one whose last append
+//! was torn. So:
+//!
+//! - The metadata has its size before it takes an entry. From then on, its first block always
+//!   begins with a record or a mark. Both headers lie within one sector, which a crash does not
+//!   tear.
+//! - After each append, also to a segment, a mark follows the last record, and says where the log
+//!   ends. The mark is not synced: it outlives the process, and the next record overwrites it.
 
 use crate::storage::error::StoreError;
 use crate::storage::format::record::{
-    BLOCK_BYTES, Checksum, Record, decode_record, encode_records, hides_record,
+    BLOCK_BYTES, Checksum, Record, decode_mark, decode_record, encode_mark, encode_records,
+    has_header, hides_record,
 };
 use crate::storage::read_budget::entry_bytes;
 use crate::types::Entry;
@@ -53,24 +63,75 @@ struct JournalFile {
     /// The checksum of the last record.
     previous: Checksum,
     is_clear: bool,
+    /// Whether the first block begins with a record or a mark. Earlier formats may have zeros.
+    has_header: bool,
 }
 
-impl Journal {
-    /// Opens the journal. `known` is the newest entry that is in a segment or was removed.
-    pub fn open(disk: Arc<dyn Disk>, bytes: u64, known: Option<u64>) -> Result<Self, StoreError> {
-        let blocks = u32::try_from(bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
-        let mut journal = Self { disk, blocks, file: None, entries: Vec::new(), bytes: 0 };
-        if !journal.disk.list()?.iter().any(|name| name == JOURNAL) {
-            return Ok(journal);
+/// A journal that was read and checked, and not yet written to.
+pub struct FoundJournal {
+    file: Option<(DiskFile, Contents)>,
+    read: Read,
+    /// The newest entry of the log, or the newest removed one.
+    last: Option<u64>,
+}
+
+impl FoundJournal {
+    /// Reads the journal. `listed_blocks` is its size according to the metadata, or zero if that
+    /// needs none. `known` is the newest entry that is in a segment or was removed.
+    pub fn read(
+        disk: &dyn Disk,
+        listed_blocks: u32,
+        known: Option<u64>,
+    ) -> Result<FoundJournal, StoreError> {
+        let mut is_needed = listed_blocks > 0;
+        if is_planted(Bug::LostJournalTakenForEmpty) {
+            is_needed = false;
         }
-        journal.disk.reload(JOURNAL)?;
-        let file = journal.disk.open(JOURNAL)?;
+        let absent = FoundJournal { file: None, read: Read::default(), last: known };
+        if !disk.list()?.iter().any(|name| name == JOURNAL) {
+            let why = "the file is missing, with the newest entries";
+            return if is_needed { Err(corrupt(why.into())) } else { Ok(absent) };
+        }
+
+        disk.reload(JOURNAL)?;
+        let file = disk.open(JOURNAL)?;
         let mut contents = vec![0; usize::try_from(named(file.len())?).unwrap_or(usize::MAX)];
         named(file.read(0, &mut contents))?;
         let contents = Contents(contents.into());
-        let Read { entries, next, previous } = contents.read(known)?;
-        let mut file =
-            JournalFile { file, blocks: contents.blocks(), next, previous, is_clear: false };
+        if is_needed {
+            contents.check_whole(listed_blocks)?;
+        }
+        if contents.blocks() == 0 {
+            return Ok(absent);
+        }
+
+        let read = contents.read(known)?;
+        let last = read.entries.last().map(|entry| entry.log_id.index).or(known);
+        contents.check_marks(last)?;
+        Ok(FoundJournal { file: Some((file, contents)), read, last })
+    }
+
+    /// Entries that are in no segment.
+    pub fn entries(&self) -> &[Entry] {
+        &self.read.entries
+    }
+}
+
+impl Journal {
+    /// Continues a journal, once the whole log is known to be sound. A new file gets `bytes`.
+    pub fn open(disk: Arc<dyn Disk>, bytes: u64, found: FoundJournal) -> Result<Self, StoreError> {
+        let blocks = u32::try_from(bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
+        let mut journal = Self { disk, blocks, file: None, entries: Vec::new(), bytes: 0 };
+        let Some((file, contents)) = found.file else { return Ok(journal) };
+        let Read { entries, next, previous } = found.read;
+        let mut file = JournalFile {
+            file,
+            blocks: contents.blocks(),
+            next,
+            previous,
+            is_clear: false,
+            has_header: has_header(&contents.0),
+        };
         // The operating system may have kept pages that a failed sync has not written. Only writing
         // them again makes sure.
         if !entries.is_empty() {
@@ -79,16 +140,26 @@ impl Journal {
         }
         // Remains of an append that a crash has interrupted: they must not be taken for damage
         // later.
-        if contents
-            .records(next)
-            .any(|record| is_after(&record, entries.last().map(|e| e.log_id.index).or(known)))
-        {
+        if contents.records(next).any(|record| is_after(&record, found.last)) {
             file.clear_from(next)?;
         }
         journal.file = Some(file);
         journal.bytes = entries.iter().map(entry_bytes).sum();
         journal.entries = entries;
         Ok(journal)
+    }
+
+    /// Creates the file if there is none, and gives it a header. Returns its size in blocks, which
+    /// the metadata must have before the next append.
+    pub fn prepare(&mut self) -> Result<u32, StoreError> {
+        match &mut self.file {
+            Some(file) if !file.has_header => file.clear_from(0)?,
+            None if self.blocks > 0 => {
+                self.file = Some(JournalFile::create(&*self.disk, self.blocks)?)
+            }
+            Some(_) | None => {}
+        }
+        Ok(self.file.as_ref().map_or(0, |file| file.blocks))
     }
 
     /// Entries that are in no segment.
@@ -104,10 +175,7 @@ impl Journal {
         if self.blocks == 0 || self.bytes + bytes > bytes_max || bytes > bytes_max / 2 {
             return Ok(false);
         }
-        if self.file.is_none() {
-            self.file = Some(JournalFile::create(&*self.disk, self.blocks)?);
-        }
-        let is_appended = self.file.as_mut().expect("it was just created").append(entries)?;
+        let is_appended = self.file.as_mut().expect("it was prepared").append(entries)?;
         if is_appended {
             self.entries.extend_from_slice(entries);
             self.bytes += bytes;
@@ -115,12 +183,16 @@ impl Journal {
         Ok(is_appended)
     }
 
-    /// All entries are in the segments now.
-    pub fn set_written(&mut self) {
+    /// All entries are in the segments now. `appended` is the last one, unless the journal has had
+    /// it.
+    pub fn set_written(&mut self, appended: Option<u64>) -> Result<(), StoreError> {
         self.entries.clear();
         self.bytes = 0;
-        if let Some(file) = &mut self.file {
-            file.next = 0;
+        let Some(file) = &mut self.file else { return Ok(()) };
+        let after_records = std::mem::take(&mut file.next).min(file.blocks - 1);
+        match appended {
+            Some(last) => file.mark(after_records, last),
+            None => Ok(()),
         }
     }
 
@@ -147,17 +219,19 @@ impl Journal {
 impl JournalFile {
     fn create(disk: &dyn Disk, blocks: u32) -> Result<Self, StoreError> {
         let file = disk.create(NEW_JOURNAL)?;
-        named(file.write(0, &vec![0; blocks as usize * BLOCK_BYTES]))?;
+        named(file.write(0, &blank(0, blocks)))?;
         named(file.sync_data())?;
         disk.replace(NEW_JOURNAL, JOURNAL)?;
-        Ok(Self { file, blocks, next: 0, previous: Checksum::default(), is_clear: true })
+        let previous = Checksum::default();
+        Ok(Self { file, blocks, next: 0, previous, is_clear: true, has_header: true })
     }
 
     fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         let previous = encode_records(entries, self.previous, self.next, &mut bytes);
         let next = self.next + (bytes.len() / BLOCK_BYTES) as u32;
-        if next > self.blocks || hides_record(&bytes) {
+        // The mark needs a block, too.
+        if next >= self.blocks || hides_record(&bytes) {
             return Ok(false);
         }
         self.is_clear = false;
@@ -165,15 +239,34 @@ impl JournalFile {
         if !is_planted(Bug::JournalNotSynced) {
             named(self.file.sync_data())?;
         }
+        self.mark(next, entries.last().expect("an append has entries").log_id.index)?;
         (self.next, self.previous) = (next, previous);
         Ok(true)
     }
 
-    fn clear_from(&mut self, block: u32) -> Result<(), StoreError> {
-        let zeros = vec![0; (self.blocks - block) as usize * BLOCK_BYTES];
-        named(self.file.write(u64::from(block) * BLOCK_BYTES as u64, &zeros))?;
-        named(self.file.sync_data())
+    /// Notes that the entries up to `last` are durable.
+    fn mark(&mut self, block: u32, last: u64) -> Result<(), StoreError> {
+        self.is_clear = false;
+        named(self.file.write(u64::from(block) * BLOCK_BYTES as u64, &encode_mark(last + 1)))
     }
+
+    fn clear_from(&mut self, block: u32) -> Result<(), StoreError> {
+        named(self.file.write(u64::from(block) * BLOCK_BYTES as u64, &blank(block, self.blocks)))?;
+        named(self.file.sync_data())?;
+        self.has_header = true;
+        Ok(())
+    }
+}
+
+/// Returns the blocks `from..to` of an empty journal: zeros, behind a mark that names no entry.
+fn blank(from: u32, to: u32) -> Vec<u8> {
+    let mut bytes = if from == 0 { encode_mark(0) } else { Vec::new() };
+    bytes.resize((to - from) as usize * BLOCK_BYTES, 0);
+    bytes
+}
+
+fn corrupt(why: String) -> StoreError {
+    StoreError::Corrupt { file: JOURNAL.into(), why }
 }
 
 /// Adds the file's name to an error.
@@ -185,6 +278,7 @@ fn named<T>(result: io::Result<T>) -> Result<T, StoreError> {
 struct Contents(Bytes);
 
 /// What a journal holds beyond what is known.
+#[derive(Default)]
 struct Read {
     entries: Vec<Entry>,
     next: u32,
@@ -205,8 +299,33 @@ impl Contents {
         (from..self.blocks()).filter_map(|block| self.record(block))
     }
 
+    /// Checks that the file was neither shortened nor overwritten.
+    fn check_whole(&self, listed_blocks: u32) -> Result<(), StoreError> {
+        if self.blocks() != listed_blocks {
+            let wanted = listed_blocks as usize * BLOCK_BYTES;
+            return Err(corrupt(format!("it is {} bytes long instead of {wanted}", self.0.len())));
+        }
+        if !has_header(&self.0) {
+            return Err(corrupt("its first block is damaged".into()));
+        }
+        Ok(())
+    }
+
+    /// Checks that a log which ends with `last` has all entries that were marked as durable.
+    fn check_marks(&self, last: Option<u64>) -> Result<(), StoreError> {
+        let end = self.0.chunks(BLOCK_BYTES).filter_map(decode_mark).max().unwrap_or(0);
+        let first_missing = last.map_or(0, |last| last + 1);
+        if end <= first_missing {
+            return Ok(());
+        }
+        Err(corrupt(format!(
+            "entries {first_missing} to {} were written, but are neither here nor in the last \
+             segment",
+            end - 1
+        )))
+    }
+
     fn read(&self, known: Option<u64>) -> Result<Read, StoreError> {
-        let corrupt = |why| Err(StoreError::Corrupt { file: JOURNAL.into(), why });
         let (mut entries, mut next, mut previous): (Vec<Entry>, u32, Option<Checksum>) =
             (Vec::new(), 0, None);
         let mut last = known;
@@ -219,7 +338,7 @@ impl Contents {
             {
                 let index = entry.log_id.index;
                 if let Some(last) = last.filter(|last| index != last + 1) {
-                    return corrupt(format!("entry {index} follows entry {last}"));
+                    return Err(corrupt(format!("entry {index} follows entry {last}")));
                 }
                 last = Some(index);
                 entries.push(entry);
@@ -228,7 +347,8 @@ impl Contents {
         // A record that was written when this one was durable, with entries that are nowhere else.
         if self.records(next).any(|later| later.durable > next && is_after(&later, last)) {
             let after = last.map_or("all".into(), |last| format!("those after {last}"));
-            return corrupt(format!("its block {next} is damaged: entries are missing ({after})"));
+            let why = format!("its block {next} is damaged: entries are missing ({after})");
+            return Err(corrupt(why));
         }
         Ok(Read { entries, next, previous: previous.unwrap_or_default() })
     }

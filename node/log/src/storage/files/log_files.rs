@@ -131,9 +131,10 @@ impl LogFiles {
         if entries.is_empty() {
             return Ok(());
         }
-        // Earlier versions do not read the journal.
-        if !self.metadata_file.is_current() {
-            self.metadata_file.save(&self.metadata)?;
+        // The metadata must name the journal, and have a format that has one.
+        let journal_blocks = self.journal.prepare()?;
+        if self.metadata.journal_blocks != journal_blocks || !self.metadata_file.is_current() {
+            self.save(|metadata| metadata.journal_blocks = journal_blocks)?;
         }
         if self.journal.append(entries)? { Ok(()) } else { self.write_journal_and(entries) }
     }
@@ -146,8 +147,7 @@ impl LogFiles {
             let entries = [self.journal.entries(), following].concat();
             self.append_to_segments(after(self.last, &entries))?;
         }
-        self.journal.set_written();
-        Ok(())
+        self.journal.set_written(following.last().map(|entry| entry.log_id.index))
     }
 
     fn append_to_segments(&mut self, mut entries: &[Entry]) -> Result<(), StoreError> {
@@ -306,7 +306,7 @@ impl LogFiles {
     pub fn close_segments(&mut self) -> Result<(), StoreError> {
         self.write_journal_and(&[])?;
         self.journal.clear()?;
-        self.save(|_| ())?;
+        self.save(|metadata| metadata.journal_blocks = 0)?;
         for segment in &self.segments {
             segment.seal()?;
             segment.close_sealed()?;

@@ -10,8 +10,9 @@
 //! keys:
 //!
 //! ```text
-//! format        u32, little-endian: 4. Formats 1 to 3 are read too, and become 4 before the next entry is written,
-//!               because releases that know only those look for entries elsewhere. Any other number is refused.
+//! format        u32, little-endian: 5 with the key `journal`, and 4 without it. Formats 1 to 3 are read too, and are
+//!               replaced before the next entry is written, because releases that know only those look for entries
+//!               elsewhere. Any other number is refused.
 //! raft_id       u64, drawn at random when the directory was empty
 //! cluster       string
 //! epoch         option of u64; none until the cluster is initialized
@@ -28,6 +29,7 @@
 //! next_segment  u64: the number of the next segment
 //! sealed        sequence of { number u64, last u64, bytes u64 }: each segment but the last one, with the index of
 //!               its last entry and the length of its file. Since format 2.
+//! journal       u32: the size of the journal in blocks, from the first append after a start until the log is closed
 //! checksum      the first 8 bytes of BLAKE3 of all other keys and their values, in the order of the keys, each after
 //!               its length as u64. Since format 2.
 //! ```
@@ -58,8 +60,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The format of the metadata that this version writes.
-pub const METADATA_FORMAT: u32 = 4;
+/// The format of a log whose journal is in use, and the newest one that this version reads.
+pub const METADATA_FORMAT: u32 = 5;
+/// The format of a log that needs no journal, as after a clean stop. Version 0.3.0 opens it, too.
+pub const FORMAT_WITHOUT_JOURNAL: u32 = 4;
 /// The oldest format that it reads. Values that later formats have added are then as in an empty
 /// log.
 pub const METADATA_FORMAT_MIN: u32 = 1;
@@ -98,6 +102,8 @@ pub struct Metadata {
     pub leaders: Leaders,
     /// The number of the next segment. Numbers are never reused.
     pub next_segment: u64,
+    /// The size of the journal while entries may be only there; otherwise zero.
+    pub journal_blocks: u32,
 }
 
 impl Metadata {
@@ -114,6 +120,7 @@ impl Metadata {
             sealed: BTreeMap::new(),
             leaders: Leaders::default(),
             next_segment: 0,
+            journal_blocks: 0,
         }
     }
 }
@@ -198,10 +205,11 @@ impl MetadataFile {
         Ok(())
     }
 
-    /// Whether the file has the current format. Earlier versions then refuse the log, instead of
-    /// taking its segments for empty.
+    /// Whether the file has a current format. Versions that read only formats 1 to 3 then refuse
+    /// the log, instead of taking its segments for empty.
     pub fn is_current(&self) -> bool {
-        self.written.get(FORMAT).is_some_and(|format| *format == METADATA_FORMAT.to_le_bytes())
+        let current = [FORMAT_WITHOUT_JOURNAL, METADATA_FORMAT].map(u32::to_le_bytes);
+        self.written.get(FORMAT).is_some_and(|format| current.iter().any(|known| format == known))
     }
 
     /// Makes the metadata durable (on a simulated disk, once [`Disk::settled`] returns).
@@ -264,6 +272,9 @@ fn change(
     for (key, value) in wanted.iter().filter(|(key, value)| written.get(*key) != Some(value)) {
         table.insert(key, value.as_slice()).at(METADATA)?;
     }
+    for key in written.keys().filter(|key| !wanted.contains_key(*key)) {
+        table.remove(key).at(METADATA)?;
+    }
     Ok(())
 }
 
@@ -283,7 +294,7 @@ fn encode(metadata: &Metadata) -> Values {
     };
     let sealed: Vec<_> = metadata.segments.iter().filter_map(sealed).collect();
     let mut values = BTreeMap::from([
-        (FORMAT, METADATA_FORMAT.to_le_bytes().to_vec()),
+        (FORMAT, FORMAT_WITHOUT_JOURNAL.to_le_bytes().to_vec()),
         ("raft_id", codec::encode(&metadata.raft_id)),
         ("cluster", codec::encode(&metadata.cluster)),
         ("epoch", codec::encode(&metadata.epoch)),
@@ -296,6 +307,10 @@ fn encode(metadata: &Metadata) -> Values {
         ("next_segment", codec::encode(&metadata.next_segment)),
         ("sealed", codec::encode(&sealed)),
     ]);
+    if metadata.journal_blocks > 0 {
+        values.insert(FORMAT, METADATA_FORMAT.to_le_bytes().to_vec());
+        values.insert("journal", codec::encode(&metadata.journal_blocks));
+    }
     let checksum = checksum(values.iter().map(|(key, value)| (*key, value.as_slice())));
     values.insert(CHECKSUM, checksum.to_vec());
     values
@@ -388,6 +403,7 @@ fn decode(found: &BTreeMap<String, Vec<u8>>) -> Result<Metadata, StoreError> {
         sealed,
         leaders: Leaders::default(),
         next_segment: value(found, "next_segment")?,
+        journal_blocks: if format < 5 { 0 } else { value(found, "journal")? },
     })
 }
 

@@ -1,14 +1,16 @@
-//! Opens the files of a log. Files that the metadata does not list are remains of a crash, and are
-//! removed; listed ones must be complete.
+//! Opens the files of a log. Those that the metadata lists must be complete. A segment that it does
+//! not list is removed if the metadata has given it up, or if it is empty.
 //!
 //! A node acknowledges what it finds here without writing it again. So each file that the last
 //! process was writing to is [reloaded](Disk::reload) before it is read.
 
-use super::journal::{JOURNAL, Journal, NEW_JOURNAL};
+use super::journal::{FoundJournal, JOURNAL, Journal, NEW_JOURNAL};
 use super::leaders::Leaders;
 use super::log_files::LogFiles;
-use super::metadata::{METADATA, Metadata, MetadataFile, NEW_METADATA, SealedSegment};
-use super::segment::{Segment, is_segment_name};
+use super::metadata::{
+    METADATA, Metadata, MetadataFile, NEW_METADATA, SealedSegment, SegmentRecord,
+};
+use super::segment::{Segment, is_segment_name, segment_number};
 use super::write_queue::WriteQueue;
 use crate::storage::error::StoreError;
 use crate::storage::options::StoreOptions;
@@ -18,6 +20,7 @@ use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::reserve_file::drawing_on_reserve;
 use crate::types::{Entry, LogId};
 use beam_disk::Disk;
+use beam_wire::probe::{Bug, is_planted};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -79,6 +82,7 @@ fn open_files(
         metadata.segments.iter().map(|r| Arc::new(Segment::listed(disk.clone(), *r))).collect();
     let names: BTreeSet<String> = disk.list()?.into_iter().collect();
     let listed: BTreeSet<String> = segments.iter().map(|s| s.file_name()).collect();
+    check_unlisted(&disk, &metadata)?;
     let is_new = |name: &str| name == NEW_METADATA || name == NEW_JOURNAL;
     for name in
         names.iter().filter(|name| is_new(name) || is_segment_name(name) && !listed.contains(*name))
@@ -97,11 +101,12 @@ fn open_files(
     let last_index = last.map(|id| id.index);
     let mut leaders = find_leaders(&segments, &mut metadata, last_index)?;
     let known = last_index.max(metadata.purged.map(|id| id.index));
-    let journal = Journal::open(disk.clone(), options.journal_bytes, known)?;
+    let journal = FoundJournal::read(&*disk, metadata.journal_blocks, known)?;
     let journaled = journal.entries().to_vec();
     journaled.iter().for_each(|entry| leaders.push(entry.log_id));
     let last = journaled.last().map(|entry| entry.log_id).or(last);
     check_committed(last, &metadata)?;
+    let journal = Journal::open(disk.clone(), options.journal_bytes, journal)?;
     let (segment_bytes, saved) = (options.segment_bytes, metadata.clone());
     let files = LogFiles::new(
         disk.clone(),
@@ -114,6 +119,34 @@ fn open_files(
     );
     let queue = WriteQueue::new(disk, files, options.reserve_bytes)?;
     Ok(OpenedLog { queue, metadata, last, leaders, journaled })
+}
+
+/// Checks that no segment is newer than the metadata. Only the next one may exist before it is
+/// listed, and it gets its first entry afterwards.
+pub fn check_unlisted(disk: &Arc<dyn Disk>, metadata: &Metadata) -> Result<(), StoreError> {
+    let numbers = Vec::from_iter(disk.list()?.iter().filter_map(|name| segment_number(name)));
+    for number in numbers.into_iter().filter(|number| *number >= metadata.next_segment) {
+        let segment = Segment::listed(disk.clone(), SegmentRecord { number, first: 0 });
+        if number == metadata.next_segment && is_empty(&segment)? {
+            continue;
+        }
+        let why = format!("it is older than {}, which it does not list", segment.file_name());
+        return Err(StoreError::Corrupt { file: METADATA.into(), why });
+    }
+    Ok(())
+}
+
+/// Opening a segment for writing changes its length, so only one that was never sealed is repaired.
+fn is_empty(segment: &Segment) -> Result<bool, StoreError> {
+    let range = match segment.index_range() {
+        Err(StoreError::Corrupt { .. }) => {
+            segment.open_for_writing()?;
+            segment.index_range()?
+        }
+        range => range?,
+    };
+    segment.close()?;
+    Ok(range.is_none())
 }
 
 /// Checks that no entry is missing, and returns the last one. Of a sealed segment only the file
@@ -203,15 +236,20 @@ pub fn check_size(segment: &Segment, sealed: SealedSegment) -> Result<(), StoreE
     ))
 }
 
-/// Checks that a log which ends with `last` has all committed entries.
+/// Checks that a log which ends with `last` has all committed and applied entries. Only a snapshot
+/// may lie beyond its end, and a start then removes all entries.
 pub fn check_committed(last: Option<LogId>, metadata: &Metadata) -> Result<(), StoreError> {
-    let reached = last.max(metadata.purged).max(metadata.machine.applied);
-    match metadata.committed {
-        Some(committed) if reached.is_none_or(|reached| reached.index < committed.index) => {
-            let end = reached.map_or("is empty".into(), |id| format!("ends at {}", id.index));
+    let index = |id: Option<LogId>| id.map(|id| id.index);
+    let machine = &metadata.machine;
+    let mut reached = index(last).max(index(metadata.purged));
+    if machine.is_of_snapshot() || is_planted(Bug::LostJournalTakenForEmpty) {
+        reached = reached.max(index(machine.applied));
+    }
+    match index(metadata.committed).max(index(machine.applied)) {
+        Some(committed) if reached < Some(committed) => {
+            let end = reached.map_or("is empty".into(), |index| format!("ends at {index}"));
             let why = format!(
-                "entry {} is committed, but the log {end}: the disk has lost synced data",
-                committed.index
+                "entry {committed} is committed, but the log {end}: the disk has lost synced data"
             );
             Err(StoreError::Corrupt { file: METADATA.into(), why })
         }

@@ -45,6 +45,11 @@ pub fn is_segment_name(name: &str) -> bool {
     name == NEW_SEGMENT || name.starts_with(PREFIX)
 }
 
+/// The number in the name of a segment.
+pub fn segment_number(name: &str) -> Option<u64> {
+    name.strip_prefix(PREFIX)?.parse().ok()
+}
+
 impl Segment {
     /// A segment of the list. Its file is opened when needed.
     pub fn listed(disk: Arc<dyn Disk>, record: SegmentRecord) -> Self {

@@ -10,8 +10,15 @@
 //! ends where a record does not continue the one before it. The first record may name any checksum.
 //! `durable` is the number of blocks that were synced before this record was written. A damaged
 //! record among those blocks keeps the log from opening if it has entries that are in no segment.
+//!
+//! ```text
+//! mark     checksum(8)  zeros(8)  end(8)  zeros
+//! ```
+//!
+//! A *mark* is one block with the same checksum, and without a run. It says that all entries before
+//! the index `end` were durable when it was written.
 
-use super::run::{HEADER_BYTES as RUN_HEADER_BYTES, Run, decode_run, encoded_bytes};
+use super::run::{HEADER_BYTES as RUN_HEADER_BYTES, RUN_FORMAT, Run, decode_run, encoded_bytes};
 use crate::types::Entry;
 use bytes::Bytes;
 use std::ops::Range;
@@ -79,7 +86,23 @@ pub fn hides_record(records: &[u8]) -> bool {
     false
 }
 
-fn has_header(bytes: &[u8]) -> bool {
+/// Returns the block of a mark.
+pub fn encode_mark(end: u64) -> Vec<u8> {
+    let mut block = vec![0; BLOCK_BYTES];
+    block[FIRST].copy_from_slice(&end.to_le_bytes());
+    let checksum = checksum(&block);
+    block[..8].copy_from_slice(&checksum);
+    block
+}
+
+/// Returns the `end` of the mark at the beginning of `bytes`, if there is an intact one.
+pub fn decode_mark(bytes: &[u8]) -> Option<u64> {
+    let is_mark = has_header(bytes) && bytes[HEADER_BYTES] != RUN_FORMAT;
+    is_mark.then(|| u64::from_le_bytes(bytes[FIRST].try_into().expect("these are 8 bytes")))
+}
+
+/// Whether `bytes` begin with a mark, or with the header of a record. The rest may be damaged.
+pub fn has_header(bytes: &[u8]) -> bool {
     bytes.len() >= HEADER_BYTES + RUN_HEADER_BYTES && bytes[..8] == checksum(bytes)
 }
 
@@ -139,6 +162,15 @@ mod tests {
     }
 
     const GOLDEN: &str = "0a82a0686d19be18090909090909090905000000000000000300000002f8b5cd7646275e3a0800000002ac020002ac0200";
+
+    #[test]
+    fn a_mark_is_no_record_and_a_record_is_no_mark() {
+        let (mark, mut record) = (encode_mark(7), Vec::new());
+        encode_records(&[blank(5)], [0; 8], 0, &mut record);
+        assert_eq!((decode_mark(&mark), decode_mark(&record)), (Some(7), None));
+        assert_eq!(decode_record(&mark.into()), None);
+        assert_eq!(decode_mark(&[0; BLOCK_BYTES]), None);
+    }
 
     #[test]
     fn a_damaged_record_is_none() {
