@@ -121,6 +121,11 @@ impl Disks for ViewDisks {
         if from.exists() { fs::rename(from, to) } else { Ok(()) }
     }
 
+    fn remove(&self, directory: &Path) -> io::Result<()> {
+        self.remove_below(directory);
+        if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) }
+    }
+
     fn space(&self, directory: &Path) -> Option<DiskSpace> {
         if self.state().sized.iter().any(|sized| directory.starts_with(sized)) {
             return self

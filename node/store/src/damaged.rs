@@ -5,6 +5,7 @@
 
 use super::Store;
 use super::error::OpenError;
+use super::identity::COPY;
 use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory, remove_if_present};
 use super::options::Disks;
 use std::path::Path;
@@ -31,8 +32,7 @@ impl Store {
                 return Ok(());
             }
             fs::create_dir(&kept)?;
-            // Without the first, a start discards the others.
-            [IDENTITY, ENGINE, SEGMENTS]
+            [IDENTITY, COPY, ENGINE, SEGMENTS]
                 .iter()
                 .try_for_each(|name| disks.rename(&directory.join(name), &kept.join(name)))
         };

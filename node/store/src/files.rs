@@ -177,6 +177,11 @@ impl Files {
         unused.iter().try_for_each(|file| self.disk.remove(&file.record.name))
     }
 
+    /// Whether the directory has any such file, open or not.
+    pub fn has_any(&self) -> io::Result<bool> {
+        Ok(self.disk.list()?.iter().any(|name| number_of(name).is_some()))
+    }
+
     /// Removes the files that a crash has left. No file may be written meanwhile.
     pub fn remove_unknown(&self) -> io::Result<()> {
         let open = lock(&self.open);

@@ -1,45 +1,77 @@
 //! `view.txt`, which says what view a directory has, and `view.copy`, which tells damage to that
 //! file from the directory of another view.
 
+use super::discard::{ORDER, order_text};
 use super::error::{OpenError, StorageError};
-use super::open::{IDENTITY, LAYOUT};
+use super::open::{ENGINE, IDENTITY, LAYOUT, SEGMENTS};
 use beam_wire::env::files::{self, Writers};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Range, Space};
 use std::path::Path;
 use std::{fs, io};
 
-const COPY: &str = "view.copy";
+pub(super) const COPY: &str = "view.copy";
 
-/// The two files of a directory.
+/// What the small files of a directory say about it.
 pub struct Identity {
     text: Option<String>,
     copy: Option<String>,
+    /// Whether there is an intact [order to delete](super::discard) the data.
+    has_order: bool,
+}
+
+/// Whether the data of a directory counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// The directory has a `view.txt`, which may be damaged.
+    Identified,
+    /// The data is to be deleted.
+    Discarded,
+    /// The directory is new, or has lost its `view.txt`.
+    Unidentified,
 }
 
 impl Identity {
-    /// Reads both files, either of which may be missing.
+    /// Reads the files, each of which may be missing.
     pub fn read(directory: &Path) -> io::Result<Identity> {
         let read = |name| match fs::read(directory.join(name)) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         };
-        Ok(Identity { text: read(IDENTITY)?, copy: read(COPY)? })
+        let has_order = read(ORDER)? == Some(order_text());
+        Ok(Identity { text: read(IDENTITY)?, copy: read(COPY)?, has_order })
     }
 
-    /// Whether the directory has no data, or only that of a discarded view.
-    pub fn is_new(&self) -> bool {
-        self.text.is_none()
+    /// Reads the files if the directory has a view that was not discarded, or a part of one.
+    pub fn find(directory: &Path) -> io::Result<Option<Identity>> {
+        let identity = Identity::read(directory)?;
+        let has_view = match identity.standing() {
+            Standing::Identified => true,
+            Standing::Discarded => false,
+            Standing::Unidentified => {
+                directory.join(SEGMENTS).try_exists()? || directory.join(ENGINE).try_exists()?
+            }
+        };
+        Ok(has_view.then_some(identity))
     }
 
-    /// The ranges of the view, unless a file is damaged, or there is none.
-    pub fn serves(&self) -> Option<Vec<Served>> {
-        let text = self
-            .text
-            .as_ref()
-            .filter(|text| self.copy.as_ref().is_none_or(|copy| copy == *text))?;
-        parse(text)
+    pub(super) fn standing(&self) -> Standing {
+        match self.text {
+            Some(_) => Standing::Identified,
+            None if self.has_order => Standing::Discarded,
+            None => Standing::Unidentified,
+        }
+    }
+
+    /// The ranges that the readable files name, without duplicates. Two mean that one file is
+    /// damaged.
+    pub fn ranges(&self) -> Vec<Vec<Served>> {
+        let texts = [&self.text, &self.copy].into_iter().flatten();
+        let mut ranges = Vec::from_iter(texts.filter_map(|text| parse(text)));
+        ranges.retain(|serves| !serves.is_empty());
+        ranges.dedup();
+        ranges
     }
 
     /// Refuses the directory of another view, and one whose `view.txt` is damaged.
@@ -125,6 +157,7 @@ mod tests {
             let identity = Identity {
                 text: Some(String::from_utf8_lossy(text).into_owned()),
                 copy: Some(right.clone()),
+                has_order: false,
             };
             identity.check(Path::new("view"), &cluster, serves)
         };

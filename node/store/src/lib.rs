@@ -55,6 +55,7 @@ mod copy;
 mod cut;
 mod damaged;
 mod deletions;
+mod discard;
 mod disk_space;
 mod download;
 mod draft;

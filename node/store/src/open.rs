@@ -1,29 +1,31 @@
-//! Opening, checking and removing a view's directory.
+//! Opening and checking a view's directory.
 //!
 //! ```text
-//! view.txt   which view this is: cluster, spaces, ranges
-//! view.copy  the same again
-//! view.lock  locked while the view is open
-//! segments/  the manifest, and the files that it names
-//! facts/     the rest of an earlier layout, until that is converted
-//! aside/     its old files, while it is rebuilt after a recovery
-//! damaged/   its old files, after they were found damaged
+//! view.txt      which view this is: cluster, spaces, ranges
+//! view.copy     the same again
+//! view.discard  the order to delete the data, until that is done
+//! view.lock     locked while the view is open
+//! segments/     the manifest, and the files that it names
+//! facts/        the rest of an earlier layout, until that is converted
+//! aside/        its old files, while it is rebuilt after a recovery
+//! damaged/      its old files, after they were found damaged
 //! ```
 //!
-//! `view.txt` is written last and removed first: without it, the other files are incomplete or
-//! discarded.
+//! `view.txt` is written before any data. So data without it is damaged, and is kept, unless it was
+//! [discarded](super::discard).
 
 use super::error::{OpenError, StorageError};
 use super::files::Files;
 use super::held::HeldRanges;
-use super::identity::Identity;
+use super::identity::{COPY, Identity, Standing};
 use super::options::StoreOptions;
 use super::store::Store;
 use super::whole::Whole;
 use super::{manifest, released};
 use beam_segments::Memory;
-use beam_wire::Name;
 use beam_wire::message::view::Served;
+use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{LogIndex, Name};
 use std::fs::{self, File, TryLockError};
 use std::io::{self};
 use std::path::Path;
@@ -57,7 +59,7 @@ impl Store {
             let disk = options.disks.open(&directory.join(SEGMENTS))?;
             let files = Files::open(disk, Memory::new(options.cache_bytes), options.block_bytes)?;
             let store = Store::new(directory, HeldRanges::new(serves), options, files, locked);
-            store.load(identity.is_new()).map(|()| store)
+            store.load(identity.standing()).map(|()| store)
         };
         let store = opened().map_err(|why| match why {
             StorageError::Io(why) if why.kind() == io::ErrorKind::ResourceBusy => {
@@ -67,67 +69,58 @@ impl Store {
         })?;
         // From here on, programs that know only earlier layouts refuse the directory.
         identity.update(directory, cluster, serves).map_err(io)?;
+        super::discard::remove_order(directory).map_err(io)?;
         Ok(store)
     }
 
-    /// Opens the durable state, and removes all else. A store that `is_new` may have the files of a
-    /// discarded one.
-    fn load(&self, is_new: bool) -> Result<(), StorageError> {
+    /// Opens the durable state, and removes the files that it does not name.
+    fn load(&self, standing: Standing) -> Result<(), StorageError> {
         // A killed process may have replaced the manifest without a sync.
         self.files.disk.sync_dir()?;
-        let engine = self.directory.join(ENGINE);
-        let found = match if is_new { None } else { manifest::read(&self.files)? } {
-            None if is_new => None,
-            None if engine.exists() => released::open(self, &engine)?,
-            None => return Err(StorageError::Damaged("the manifest is missing".into())),
-            state => state,
+        let found = match standing {
+            Standing::Identified => self.read_state()?,
+            Standing::Discarded => None,
+            Standing::Unidentified if is_planted(Bug::AbsenceTakenForDiscard) => None,
+            Standing::Unidentified if self.has_data()? => {
+                return Err(StorageError::Damaged(format!(
+                    "{IDENTITY} is missing. Put it back: {COPY} has the same text"
+                )));
+            }
+            Standing::Unidentified => None,
         };
         let state = match found {
             Some(state) => state,
             None => {
                 // The disk may be full of the discarded files.
-                if is_new {
-                    self.files.remove_unknown()?;
-                }
+                self.files.remove_unknown()?;
                 manifest::write(&self.files, &Whole::default()).map(|_| Whole::default())?
             }
         };
         if !state.has_released() {
-            remove_if_present(&engine)?;
+            remove_if_present(&self.directory.join(ENGINE))?;
         }
         self.files.remove_unknown()?;
         self.load_erasures()?;
         self.set_saved(state)
     }
 
-    /// Discards the data of a directory, durably: it is deleted when the directory is next opened.
-    pub fn discard(directory: &Path) -> Result<(), OpenError> {
-        let io = |why| OpenError::Io { directory: directory.into(), why };
-        match fs::remove_file(directory.join(IDENTITY)) {
-            Err(why) if why.kind() != io::ErrorKind::NotFound => return Err(io(why)),
-            _ => {}
+    /// Returns the durable state; none if an earlier layout says that it has no version.
+    fn read_state(&self) -> Result<Option<Whole>, StorageError> {
+        let engine = self.directory.join(ENGINE);
+        match manifest::read(&self.files)? {
+            Some(state) => Ok(Some(state)),
+            None if engine.exists() => released::open(self, &engine),
+            None => Err(StorageError::Damaged("the manifest is missing".into())),
         }
-        File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)
     }
 
-    /// Deletes the data of a directory; with `whole`, the directory itself, too. Refused while it
-    /// is open.
-    pub fn remove(directory: &Path, whole: bool) -> Result<(), OpenError> {
-        if !directory.exists() {
-            return Ok(());
+    /// Whether the directory has more than an interrupted first start leaves.
+    fn has_data(&self) -> Result<bool, StorageError> {
+        if self.directory.join(ENGINE).exists() || self.files.has_any()? {
+            return Ok(true);
         }
-        let io = |why| OpenError::Io { directory: directory.into(), why };
-        let _locked = lock_directory(directory)?;
-        Store::discard(directory)?;
-        Store::remove_aside(directory)?;
-        super::damaged::remove_damaged(directory).map_err(io)?;
-        let removed = match whole {
-            true => fs::remove_dir_all(directory),
-            false => [ENGINE, SEGMENTS]
-                .iter()
-                .try_for_each(|name| remove_if_present(&directory.join(name))),
-        };
-        removed.map_err(io)
+        let state = manifest::read(&self.files)?;
+        Ok(state.is_some_and(|state| state.progress().applied > LogIndex(0)))
     }
 }
 

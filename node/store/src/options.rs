@@ -66,6 +66,11 @@ pub trait Disks: Debug + Send + Sync {
         if from.exists() { std::fs::rename(from, to) } else { Ok(()) }
     }
 
+    /// Deletes a directory of segments. Does nothing if it does not exist.
+    fn remove(&self, directory: &Path) -> io::Result<()> {
+        crate::open::remove_if_present(directory)
+    }
+
     /// The space of the disk that has a view's directory; none if it is unknown, or has no limit.
     fn space(&self, directory: &Path) -> Option<DiskSpace> {
         space(directory)

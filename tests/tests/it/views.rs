@@ -187,7 +187,7 @@ fn leave_only_the_checkpoint(
         .checkpoint_pieces(&[])
         .chunk(usize::MAX)?;
     ensure!(!kept.is_empty(), "it has no checkpoint");
-    std::fs::remove_dir_all(&directory)?;
+    Store::discard(&directory)?;
     let store = Store::open(&directory, cluster, serves, &options)?;
     store.put_checkpoint(&kept)?;
     Ok(store.persist().map(drop)?)

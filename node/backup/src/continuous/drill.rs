@@ -92,7 +92,7 @@ pub async fn drill(
             // Without the box, the writer's future is nested too deeply for the compiler to prove
             // that it is `Send`.
             let (reply, took) = restore(env, bucket, &point, image, &target).boxed().await?;
-            remove(env, &directory).await?;
+            remove(env, &directory, &scratch.store).await?;
             let node = Name::new(format!("backup-{}", number + 1)).expect("a valid name");
             checksums.push(ViewChecksums {
                 datacenter: node.clone(),

@@ -332,7 +332,7 @@ async fn repartition(
     let directory = target.scratch();
     for (number, (_, holder)) in needed.into_iter().enumerate() {
         let record = &manifest.images[holder];
-        remove(env, &directory).await?;
+        remove(env, &directory, &target.store).await?;
         let scratch = ViewTarget {
             serves: record.serves.clone(),
             directory: directory.clone(),
@@ -354,18 +354,19 @@ async fn repartition(
         let into = store.clone();
         env.blocking_aside(move || into.add_cut_of(&image.snapshot(), &order)).await?;
     }
-    remove(env, &directory).await?;
+    remove(env, &directory, &target.store).await?;
     let at = Version { epoch: base.version.epoch, index: at };
     Ok(env.blocking(move || StoreTarget(store).finish_copy(at, oldest)).await?)
 }
 
 /// Deletes the directory of a store. The tasks of a view that has just stopped may hold it for a
 /// moment.
-pub(super) async fn remove(env: &Env, directory: &Path) -> Result<()> {
+pub(super) async fn remove(env: &Env, directory: &Path, options: &StoreOptions) -> Result<()> {
     let give_up = env.now() + CLOSED_WITHIN;
     loop {
         let directory = directory.to_owned();
-        match env.blocking(move || Store::remove(&directory, true)).await {
+        let disks = options.disks.clone();
+        match env.blocking(move || Store::remove(&directory, true, &*disks)).await {
             Err(OpenError::InUse { .. }) if env.now() < give_up => env.sleep(CLOSING_PAUSE).await,
             removed => return Ok(removed?),
         }

@@ -59,6 +59,17 @@ impl Engine {
         Ok(())
     }
 
+    /// Whether the engine has any data outside its journal.
+    pub fn has_tables(&self) -> Result<bool> {
+        for name in self.db().list_keyspace_names() {
+            let keyspace = self.keyspace(&name)?;
+            if keyspace.and_then(|keyspace| keyspace.tree.get_highest_persisted_seqno()).is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     pub fn bytes(&self) -> Result<u64> {
         Ok(self.db().disk_space()?)
     }

@@ -49,13 +49,15 @@ pub(super) struct Manifest {
 /// a part of a copy.
 pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
     let engine = Engine::open(directory, store.options.cache_bytes / 8)?;
-    let Some(meta) = engine.keyspace("meta")? else { return Ok(None) };
-    let mut progress = read_progress(&meta)?;
-    if progress.applied == LogIndex(0)
-        || meta.contains_key("unfinished")?
-        || meta.contains_key("image")?
-    {
+    let lost = || StorageError::Damaged("its earlier layout has lost its progress".into());
+    let meta = engine.keyspace("meta")?.ok_or_else(lost)?;
+    if meta.contains_key("unfinished")? || meta.contains_key("image")? {
         return Ok(None);
+    }
+    let mut progress = read_progress(&meta)?;
+    if progress.applied == LogIndex(0) {
+        let has_data = store.files.has_any()? || engine.has_tables()?;
+        return if has_data { Err(lost()) } else { Ok(None) };
     }
     engine.check_journal(&meta)?;
     let mut manifest = match meta.get("manifest")? {

@@ -88,16 +88,13 @@ impl ViewRole {
         if options.serves.is_empty() && !is_spare {
             return Err(ViewError::NoRanges);
         }
-        let directory = options.directory.clone();
-        let (saved, unreadable) = match Holdings::load(&directory) {
-            Ok(saved) => (saved, None),
-            Err(error) => (None, Some(format!("{error}. Restart the node when that is fixed"))),
+        let planned = Holdings::of_topology(options.serves.clone());
+        let (holdings, was_changed, unreadable) = match read_holdings(&options) {
+            Ok((holdings, was_changed)) => (holdings, was_changed, None),
+            Err(error) => {
+                (planned, false, Some(format!("{error}. Restart the node when that is fixed")))
+            }
         };
-        let was_changed = saved.is_some();
-        if is_spare && !was_changed && unreadable.is_none() {
-            Holdings::check_unused(&directory)?;
-        }
-        let holdings = saved.unwrap_or_else(|| Holdings::of_topology(options.serves.clone()));
         let role = Arc::new(ViewRole {
             env: env.clone(),
             options,
@@ -112,11 +109,14 @@ impl ViewRole {
             tracing::error!("this node runs without its views: {why}");
             return Ok(role);
         }
-        match role.remove_unlisted(&holdings, was_changed).await {
-            Ok(()) => {}
-            Err(error @ ViewError::Open(OpenError::InUse { .. })) => return Err(error),
-            Err(error) => {
-                tracing::warn!("the data of dropped views stays until the next start: {error}")
+        // A node whose views were never changed keeps following its topology.
+        if was_changed {
+            match role.remove_dropped().await {
+                Ok(()) => {}
+                Err(error @ ViewError::Open(OpenError::InUse { .. })) => return Err(error),
+                Err(error) => {
+                    tracing::warn!("the data of dropped views stays until the next start: {error}")
+                }
             }
         }
         for holding in holdings.views.into_iter().filter(|view| !view.dropped) {
@@ -131,30 +131,14 @@ impl ViewRole {
         Ok(role)
     }
 
-    /// Removes what interrupted changes have left. A node whose views were never changed keeps
-    /// following its topology.
-    async fn remove_unlisted(
-        &self,
-        holdings: &Holdings,
-        was_changed: bool,
-    ) -> Result<(), ViewError> {
-        let directory = &self.options.directory;
-        if !directory.exists() {
-            return Ok(());
-        }
-        let unlisted = holdings
-            .unlisted(directory)
-            .map_err(|why| OpenError::Io { directory: directory.clone(), why })?;
-        // A spare that has never taken over has no view 0.
-        for number in unlisted.into_iter().filter(|number| was_changed || *number != 0) {
-            self.remove_data(number).await?;
-        }
-        if !was_changed {
-            return Ok(());
-        }
+    /// Removes the views whose drop was interrupted, and saves the list.
+    async fn remove_dropped(&self) -> Result<(), ViewError> {
         let mut holdings = self.holdings.lock().await;
+        for view in holdings.views.iter().filter(|view| view.dropped) {
+            self.remove_data(view.number).await?;
+        }
         holdings.views.retain(|view| !view.dropped);
-        Ok(holdings.save(directory)?)
+        Ok(holdings.save(&self.options.directory)?)
     }
 
     /// Answers a call of a kind that belongs to views.
@@ -310,9 +294,9 @@ impl ViewRole {
 
     /// Why the node must be restarted, if that is all that its views need.
     pub async fn needs_restart(&self) -> Option<String> {
-        let directory = self.options.directory.clone();
+        let options = self.options.clone();
         if self.unreadable.is_some()
-            && self.env.blocking(move || Holdings::load(&directory).is_ok()).await
+            && self.env.blocking(move || read_holdings(&options).is_ok()).await
         {
             return Some(
                 "the list of its views could not be read at the start, and can be now".into(),
@@ -352,12 +336,11 @@ impl ViewRole {
         let mut next = holdings.clone();
         let Some(number) = next.hold(serves.clone())? else { return Ok(()) };
         tracing::info!("starting view {number} of this node: it holds {}", listed(&serves));
-        // If the node crashes before the list is saved, the next start removes what this has
-        // written.
-        self.start_view(number, serves).await.map_err(cannot_change)?;
-        if let Err(error) = next.save(&self.options.directory) {
-            self.forget_instance(number);
-            return Err(cannot_change(error.into()));
+        let directory = &self.options.directory;
+        next.save(directory).map_err(|error| cannot_change(error.into()))?;
+        if let Err(error) = self.start_view(number, serves).await {
+            holdings.save(directory).map_err(|error| cannot_change(error.into()))?;
+            return Err(cannot_change(error));
         }
         *holdings = next;
         Ok(())
@@ -471,7 +454,8 @@ impl ViewRole {
         let give_up = self.env.now() + CLOSING_MAX;
         loop {
             let path = directory.clone();
-            match self.env.blocking(move || Store::remove(&path, number != 0)).await {
+            let disks = self.options.store.disks.clone();
+            match self.env.blocking(move || Store::remove(&path, number != 0, &*disks)).await {
                 Err(OpenError::InUse { .. }) if self.env.now() < give_up => {
                     self.env.sleep(DRAIN_PAUSE).await
                 }
@@ -483,6 +467,15 @@ impl ViewRole {
     fn instances(&self) -> Instances {
         self.instances.read(Instances::clone)
     }
+}
+
+/// Returns what the node holds, and whether that was ever changed.
+fn read_holdings(options: &ViewOptions) -> Result<(Holdings, bool), OpenError> {
+    Ok(match Holdings::load(&options.directory)? {
+        Some(holdings) => (holdings, true),
+        None if options.serves.is_empty() => (Holdings::of_spare(&options.directory)?, false),
+        None => (Holdings::of_topology(options.serves.clone()), false),
+    })
 }
 
 fn sorted(mut serves: Vec<Served>) -> Vec<Served> {

@@ -1,4 +1,4 @@
-//! Flipped bits in the files of a stopped view.
+//! Flipped bits in the files of a stopped view, and lost files.
 
 use super::*;
 use crate::ViewError;
@@ -41,6 +41,40 @@ fn a_flipped_bit_in_any_file_is_found_and_never_causes_a_wrong_answer() {
         std::fs::write(file, intact).unwrap();
     }
     read_all(directory.path(), &serves, &model).unwrap();
+}
+
+#[test]
+fn only_an_intact_order_deletes_a_view() {
+    let model = Model::random_with_bulks(1, 60);
+    let (directory, serves) = (tempfile::tempdir().unwrap(), all(Range::ALL));
+    let (store, mut applier) = open(directory.path(), &serves, 7);
+    for until in (6..=60).step_by(6) {
+        applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
+    }
+    drop((store, applier));
+    let [identity, order] = ["view.txt", "view.discard"].map(|name| directory.path().join(name));
+    let intact = std::fs::read(&identity).unwrap();
+    let read = || read_all(directory.path(), &serves, &model);
+
+    // This is also what an earlier release has left of a view that it had begun to discard.
+    std::fs::remove_file(&identity).unwrap();
+    assert!(read().is_err_and(|error| error.is_damage()));
+
+    Store::discard(directory.path()).unwrap();
+    let mut flipped = std::fs::read(&order).unwrap();
+    flipped[3] ^= 1;
+    std::fs::write(&order, flipped).unwrap();
+    assert!(read().is_err_and(|error| error.is_damage()));
+
+    // An order does not count for a view that has its identity.
+    Store::discard(directory.path()).unwrap();
+    std::fs::write(&identity, intact).unwrap();
+    read().unwrap();
+    assert!(!order.exists());
+
+    Store::discard(directory.path()).unwrap();
+    let (store, _) = open(directory.path(), &serves, 7);
+    assert_eq!((store.progress().applied, order.exists()), (LogIndex(0), false));
 }
 
 /// Opens a view, compares all its facts with the model, and scans it.

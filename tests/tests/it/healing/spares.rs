@@ -146,10 +146,49 @@ async fn waiting(world: SimWorld) -> Result<()> {
     site.cluster.kill_node(&name("va-3"), Loss::Nothing).await;
     let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
     nodes.iter_mut().filter(|node| node.name == name("va-3")).for_each(|node| node.serves.clear());
-    let refusal = format!("{:#}", site.cluster.start_node(&name("va-3")).await.unwrap_err());
-    assert!(
-        refusal.contains("has the data of a view, but topology.toml makes this node a spare"),
-        "{refusal}"
-    );
+    site.cluster.start_node(&name("va-3")).await?;
+    site.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
+    assert!(spares(&site.health().await?).contains(&"va-3:2/2".into()));
     Ok(())
+}
+
+#[test]
+fn a_replaced_node_that_returns_as_a_declared_spare_gives_its_view_up_safely() {
+    with_large_stack(|| SimWorld::run(7, declared));
+}
+
+async fn declared(world: SimWorld) -> Result<()> {
+    let mut site = Site::start(world, topology()).await?;
+    site.write(1).await?;
+    site.cluster.kill_node(&name("va-3"), Loss::Unsynced).await;
+    site.until("a spare has taken over", |health| {
+        health.replaced == [name("va-3")].into() && health.is_fully_replicated
+    })
+    .await?;
+
+    // The operator writes the exchange into the topology.
+    for node in &mut Arc::make_mut(&mut site.cluster.topology).nodes {
+        match node.name.as_str() {
+            "va-3" => node.serves.clear(),
+            "spare-a" => node.serves = partition(2, 2),
+            _ => {}
+        }
+    }
+    site.cluster.reload_topology()?;
+
+    // The node returns while its successor is down, and while no other spare could step in.
+    for node in ["spare-a", "spare-b"] {
+        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
+    }
+    site.cluster.start_node(&name("va-3")).await?;
+    site.env.sleep(seconds(2 * SPARE_AFTER_SECONDS)).await;
+    assert_eq!(spares(&site.health().await?), ["va-3:2/2"]);
+
+    site.cluster.return_datacenter(&name("va")).await?;
+    site.until("it is a free spare", |health| {
+        health.findings.is_empty() && spares(health) == ["va-3:", "spare-b:"]
+    })
+    .await?;
+    assert!(site.repairs().await?.last().is_some_and(|last| last.contains("it has returned")));
+    site.check_facts(&site.client).await
 }

@@ -96,7 +96,7 @@ impl<'a> ViewFill<'a> {
                 Err(error) if is_unusable_object(&error) => {
                     tracing::warn!("the base of version {} cannot be used: {error}", base.version);
                     faults.insert(error.to_string());
-                    remove(self.env, &target.scratch()).await?;
+                    remove(self.env, &target.scratch(), &target.store).await?;
                 }
                 outcome => return outcome,
             }
