@@ -337,16 +337,21 @@ impl SimCluster {
         node.gone().await;
     }
 
+    /// Shuts a node down cleanly.
+    pub async fn stop_node(&mut self, name: &Name) {
+        if let Some(node) = self.running.remove(name) {
+            node.stop().await;
+            self.world.kill(name.as_str());
+        }
+    }
+
     /// Removes a node from DNS and the topology, and shuts it down.
     pub async fn retire_node(&mut self, name: &Name) {
         let mut topology = Topology::clone(&self.topology);
         topology.nodes.retain(|node| node.name != *name);
         self.topology = Arc::new(topology);
         self.publish_dns();
-        if let Some(node) = self.running.remove(name) {
-            node.stop().await;
-            self.world.kill(name.as_str());
-        }
+        self.stop_node(name).await;
     }
 
     /// Adds a node that is in DNS but not in the topology of running nodes. Its address is assigned

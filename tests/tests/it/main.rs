@@ -43,6 +43,7 @@ mod small_graphs;
 mod space;
 mod spatial;
 mod split;
+mod spoiled;
 mod status;
 mod survivors;
 mod texts;
