@@ -150,7 +150,7 @@ impl Trial {
     fn new(seed: u64, scene: Scene) -> Result<Trial> {
         let prepare = || {
             let intact = SimWorld::run(seed, |world| scene.play(world))?;
-            let usual = SimWorld::run(seed, async |world| {
+            let usual = SimWorld::run(intact.next_seed, async |world| {
                 let mut site = Site::prepare(world, scene, &intact).await?;
                 start_alone(&mut site, scene).await?;
                 site.as_if_killed()
@@ -175,8 +175,9 @@ impl Trial {
 
     fn judge(&self, harms: &[Harm]) -> Result<Outcome> {
         let case = format!("{:?}, {harms:?}", self.scene);
-        let outcome = self.spoil_and_start(harms).with_context(|| case.clone())?;
-        println!("{outcome:?}: {case}");
+        println!("{case}");
+        let outcome = self.spoil_and_start(harms).context(case)?;
+        println!("{outcome:?}");
         Ok(outcome)
     }
 
@@ -206,9 +207,10 @@ impl Trial {
         check: impl Fn(&Files) -> Result<()>,
     ) -> Result<Option<Stopped>> {
         let scene = self.scene;
-        SimWorld::run(self.seed, async |world| {
+        SimWorld::run(stopped.next_seed, async |world| {
             let mut site = Site::prepare(world, scene, stopped).await?;
-            if start_alone(&mut site, scene).await.is_err() {
+            if let Err(why) = start_alone(&mut site, scene).await {
+                println!("it does not start: {why:#}");
                 return site.as_if_killed().map(Some);
             }
             check(&site.as_if_killed()?.files)?;
@@ -216,7 +218,9 @@ impl Trial {
             for peer in scene.peers() {
                 site.cluster.start_node(&name(peer)).await?;
             }
-            if site.is_served().await? { Ok(None) } else { site.as_if_killed().map(Some) }
+            let Err(why) = site.check_served().await else { return Ok(None) };
+            println!("it does not serve: {why:#}");
+            site.stop().await.map(Some)
         })
     }
 }

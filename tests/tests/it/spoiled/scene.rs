@@ -2,7 +2,7 @@
 
 use super::files::Files;
 use crate::repartition::{carry_out, operator};
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result};
 use beam_client::{Client, Position};
 use beam_control::repartition::Layout;
 use beam_disk::Directory;
@@ -55,6 +55,8 @@ pub struct Scene(pub Victim, pub Past, pub End);
 #[derive(Clone, Default)]
 pub struct Stopped {
     pub files: Files,
+    /// The seed for its next run. With the same one, an empty node would draw its old Raft id.
+    pub next_seed: u64,
     /// The time since the beginning of the simulation.
     time: Duration,
 }
@@ -132,12 +134,10 @@ impl Scene {
         insert(&client, 30..FACTS - 3).await?;
         env.sleep(seconds(5)).await;
         insert(&client, FACTS - 3..FACTS).await?;
-        if end == End::Stopped {
-            for node in &nodes {
-                site.cluster.stop_node(&node.name).await;
-            }
+        match end {
+            End::Stopped => site.stop().await,
+            End::Killed => site.as_if_killed(),
         }
-        site.as_if_killed()
     }
 }
 
@@ -155,32 +155,39 @@ impl Site {
 
     /// Returns what the death of all processes would leave now.
     pub fn as_if_killed(&self) -> Result<Stopped> {
-        let time = self.cluster.env().unix_time() - self.began;
-        Ok(Stopped { files: Files::read(&self.root())?, time })
+        let env = self.cluster.env();
+        let files = Files::read(&self.root())?;
+        Ok(Stopped { files, next_seed: env.random_u64(), time: env.unix_time() - self.began })
     }
 
-    /// Whether the victim reads all facts and takes a write. In a cluster, it must do so as the
-    /// last view, and with its vote. A wrong answer is an error.
-    pub async fn is_served(&mut self) -> Result<bool> {
-        let scene = self.scene;
+    /// Checks that the victim reads all facts and takes a write. In a cluster, it must do so as the
+    /// last view, and with its vote.
+    ///
+    /// # Errors
+    /// If it does not. The function panics on a wrong answer.
+    pub async fn check_served(&mut self) -> Result<()> {
         let client = self.client(seconds(20)).await?;
-        if !reads_and_writes(&client, "first").await? {
-            return Ok(false);
-        }
-        if scene.0 == Victim::Single {
-            return Ok(true);
+        read_and_write(&client, "first").await.context("with all nodes")?;
+        if self.scene.0 == Victim::Single {
+            return Ok(());
         }
 
         // The query may have found damage.
         self.cluster.env().sleep(ms(500)).await;
-        if self.until_ready(scene.victim()).await.is_err() {
-            return Ok(false);
-        }
+        self.until_ready(self.scene.victim()).await?;
         self.cluster.env().sleep(seconds(2)).await;
         for node in ["log-ie", "view-or"] {
             self.cluster.kill_node(&name(node), Loss::Nothing).await;
         }
-        reads_and_writes(&client, "second").await
+        read_and_write(&client, "second").await.context("without two peers")
+    }
+
+    /// Stops all nodes cleanly.
+    pub async fn stop(&mut self) -> Result<Stopped> {
+        for node in &self.cluster.topology.clone().nodes {
+            self.cluster.stop_node(&node.name).await;
+        }
+        self.as_if_killed()
     }
 
     async fn until_ready(&self, node: &str) -> Result<()> {
@@ -223,17 +230,13 @@ async fn insert(client: &Client, numbers: Range<usize>) -> Result<()> {
     Ok(())
 }
 
-/// Whether a client reads the facts of the scene, writes another one, and reads that.
-async fn reads_and_writes(client: &Client, label: &str) -> Result<bool> {
+/// Reads the facts of the scene, writes another one, and reads that. Panics on a wrong answer.
+async fn read_and_write(client: &Client, label: &str) -> Result<()> {
     let old = "SELECT ?text { ?s <urn:says> ?text FILTER(STRSTARTS(?text, STR(?s))) }";
-    let Ok(found) = client.query_all(old, Position::Latest).await else { return Ok(false) };
-    ensure!(found.rows.len() == FACTS, "{} of {FACTS} facts are read", found.rows.len());
+    assert_eq!(client.query_all(old, Position::Latest).await?.rows.len(), FACTS);
 
-    if client.update(&format!("INSERT DATA {{ <urn:{label}> <urn:is> 'new' }}")).await.is_err() {
-        return Ok(false);
-    }
+    client.update(&format!("INSERT DATA {{ <urn:{label}> <urn:is> 'new' }}")).await?;
     let new = format!("SELECT ?text {{ <urn:{label}> <urn:is> ?text }}");
-    let Ok(found) = client.query_all(&new, Position::Latest).await else { return Ok(false) };
-    ensure!(found.rows.len() == 1, "an acknowledged write is not read");
-    Ok(true)
+    assert_eq!(client.query_all(&new, Position::Latest).await?.rows.len(), 1);
+    Ok(())
 }
