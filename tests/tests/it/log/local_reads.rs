@@ -164,8 +164,8 @@ fn no_leader_is_elected_while_the_old_one_may_read() {
 
 #[test]
 fn a_fail_over_takes_no_longer_than_a_write_does() {
-    let pause = |local_reads| {
-        SimWorld::run(160, |world| async move {
+    let pause = |seed, local_reads| {
+        SimWorld::run(seed, |world| async move {
             let mut cluster = Cluster::new(&world, disk(), wan());
             (cluster.options.preferred, cluster.options.local_reads) =
                 (Some(name("va")), local_reads);
@@ -180,7 +180,13 @@ fn a_fail_over_takes_no_longer_than_a_write_does() {
             seen.lock().unwrap().gap(began, cluster.env.now())
         })
     };
-    let (without, with) = (pause(false), pause(true));
+    // Each pause varies by up to 55 ms from seed to seed, which is most of the margin.
+    let median = |local_reads| {
+        let mut pauses = [160, 161, 162, 163, 164].map(|seed| pause(seed, local_reads));
+        pauses.sort();
+        pauses[pauses.len() / 2]
+    };
+    let (without, with) = (median(false), median(true));
     assert!(with <= without + ms(85), "{with:?} against {without:?}");
 }
 
