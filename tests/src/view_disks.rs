@@ -97,7 +97,7 @@ impl ViewDisks {
 impl Disks for ViewDisks {
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>> {
         if directory.exists() && !self.moves_real_files {
-            return Ok(Arc::new(Directory::open(directory)?));
+            return Ok(Arc::new(Directory::open(directory)?.plain()));
         }
         let new = || SimDisk::new(&self.env, SimDiskOptions::default());
         let disk = self.state().segments.entry(directory.to_owned()).or_insert_with(new).boot();

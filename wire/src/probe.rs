@@ -87,6 +87,8 @@ listed! {
         SegmentNotSynced,
         /// A segment is removed before the manifest without it is durable.
         RemovedBeforeSync,
+        /// A resumed download keeps the blocks that it finds in the page cache.
+        DownloadTrustsCache,
         /// A copy lacks the facts of its last entry.
         CopyOffByOne,
         /// A fact is still found at the version that has deleted it.

@@ -2,8 +2,8 @@
 //! simulates crashes ([`sim`]).
 //!
 //! The way in is the trait [`Disk`], which [`Directory::open`] gives for a real path. [`budget`]
-//! limits the space that temporary data may take, and [`private`] creates files that only their
-//! owner can read.
+//! limits the space that temporary data may take, [`private`] creates files that only their owner
+//! can read, and [`uncached`] reads past the page cache.
 //!
 //! A directory is open in one process at a time, and a failed sync is never mistaken for a full
 //! disk. Nothing is durable before its caller has synced it. This crate never looks at the content
@@ -15,6 +15,7 @@ mod plain;
 pub mod private;
 pub mod sim;
 mod unavailable;
+pub mod uncached;
 
 pub use file::DiskFile;
 pub use unavailable::open_or_unavailable;
@@ -78,8 +79,11 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// synced. What a failed sync has left in the page cache is dropped: Linux keeps such pages,
     /// and never writes them.
     fn reload(&self, name: &str) -> io::Result<()> {
-        self.open(name)?.sync_data()
+        self.open(name)?.sync_data()?;
+        self.evict(name)
     }
+    /// Drops a file from the page cache, so that the next reads of its synced bytes reach the disk.
+    fn evict(&self, name: &str) -> io::Result<()>;
     /// Waits until all earlier syncs are complete. On a real disk this is immediate, because a sync
     /// blocks. In simulation a sync returns at once, and this waits for its virtual duration.
     fn settled(&self) -> BoxFuture<'_, io::Result<()>>;
@@ -224,15 +228,8 @@ impl Disk for Directory {
         self.at(name, io::copy(&mut io::Read::take(noise, missing), &mut file)).map(drop)
     }
 
-    #[cfg(target_os = "linux")]
-    fn reload(&self, name: &str) -> io::Result<()> {
-        let file = self.at(name, File::open(self.path.join(name)))?;
-        self.at(name, file.sync_data())?;
-        self.at(
-            name,
-            rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)
-                .map_err(io::Error::from),
-        )
+    fn evict(&self, name: &str) -> io::Result<()> {
+        self.at(name, File::open(self.path.join(name)).and_then(|file| uncached::evict(&file)))
     }
 
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {

@@ -136,7 +136,7 @@ impl SimDisk {
     }
 
     /// Makes syncs fail, or succeed again. As on Linux, what a failed sync has not written can
-    /// still be read until power fails, but no later sync writes it.
+    /// still be read until power fails or it is evicted, but no later sync writes it.
     pub fn fail_syncs(&self, fail: bool) {
         self.lock().syncs_fail = fail;
     }
@@ -196,6 +196,27 @@ impl SimDisk {
         Ok(())
     }
 
+    /// Damages one durable byte, and leaves its cached page intact.
+    pub fn decay(&self, name: &str, at: u64) -> io::Result<()> {
+        let mut state = self.lock();
+        if let Some(now) = self.now() {
+            state.settle(now);
+        }
+        let file = state.find(name)?;
+        let content = state.files.get_mut(&file).ok_or(io::ErrorKind::NotFound)?;
+        *content.durable.get_mut(at as usize).ok_or(io::ErrorKind::UnexpectedEof)? ^= 0x20;
+        state.unwritten.insert(file);
+        Ok(())
+    }
+
+    /// Drops all files from the page cache, as a kernel does that needs the memory.
+    pub fn evict_all(&self) {
+        let mut state = self.lock();
+        for file in state.unwritten.clone() {
+            state.evict(file);
+        }
+    }
+
     /// A new disk with the durable contents of this one.
     pub fn copy(&self) -> SimDisk {
         let copy = Self::seeded(&self.env, 0, self.options);
@@ -235,7 +256,7 @@ impl SimDisk {
     }
 
     fn file(&self, state: &State, file: u64) -> DiskFile {
-        DiskFile::new(SimFile { disk: self.clone(), file, crashes: state.crashes })
+        DiskFile::simulated(SimFile { disk: self.clone(), file, crashes: state.crashes })
     }
 
     /// The caller has counted the operation.
@@ -354,6 +375,14 @@ impl Disk for SimDisk {
         Ok(())
     }
 
+    fn evict(&self, name: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        let file = state.find(name)?;
+        state.evict(file);
+        Ok(())
+    }
+
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async move {
             while self.hangs() {
@@ -386,14 +415,18 @@ impl std::fmt::Debug for SimDisk {
 }
 
 /// An open file of a [`SimDisk`].
-#[derive(Debug)]
-struct SimFile {
+#[derive(Clone, Debug)]
+pub(crate) struct SimFile {
     disk: SimDisk,
     file: u64,
     crashes: u64,
 }
 
 impl SimFile {
+    pub(crate) fn read_uncached(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.state()?.uncached(self.file, |state| state.read(self.file, offset, out))
+    }
+
     fn state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.disk.lock();
         state.powered()?;
@@ -416,15 +449,7 @@ impl StorageBackend for SimFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let mut state = self.state()?;
-        if let Some(rest) = state.failing_reads.checked_sub(1) {
-            state.failing_reads = rest;
-            return Err(io::Error::other("this disk's reads fail").into());
-        }
-        let (live, at) = (&state.files[&self.file].live, offset as usize);
-        let found = live.get(at..at + out.len());
-        out.copy_from_slice(found.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
-        Ok(())
+        Ok(self.state()?.read(self.file, offset, out)?)
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
@@ -447,6 +472,33 @@ impl StorageBackend for SimFile {
 mod tests {
     use super::*;
     use beam_wire::env::sim::SimWorld;
+
+    #[tokio::test]
+    async fn what_a_failed_sync_has_not_written_is_only_in_the_cache() {
+        let power_cut = |disk: &SimDisk| disk.crash(Loss::Unsynced);
+        for lose_cache in [power_cut, SimDisk::evict_all] {
+            let disk = SimDisk::seeded(&SimWorld::new(1).env("disk"), 1, SimDiskOptions::default());
+            let file = disk.create("a").unwrap();
+            disk.sync_dir().unwrap();
+            file.write(0, b"lost").unwrap();
+            disk.fail_syncs(true);
+            file.sync_data().unwrap_err();
+            disk.fail_syncs(false);
+            assert!(file.sync_data().is_err(), "the handle remembers the failure");
+
+            disk.crash(Loss::Nothing);
+            let file = disk.open("a").unwrap();
+            file.write(4, b"kept").unwrap();
+            let mut found = [1; 8];
+            file.read_uncached(0, &mut found).unwrap();
+            assert_eq!(&found, b"\0\0\0\0kept");
+            file.sync_data().unwrap();
+            assert_eq!(disk.bytes("a").unwrap(), b"lostkept");
+
+            lose_cache(&disk);
+            assert_eq!(disk.bytes("a").unwrap(), found);
+        }
+    }
 
     #[test]
     fn a_removed_file_that_a_power_cut_brings_back_has_its_content() {

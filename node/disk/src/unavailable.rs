@@ -73,8 +73,8 @@ impl Disk for Unopened {
     fn allocate(&self, name: &str, bytes: u64) -> io::Result<()> {
         self.directory()?.allocate(name, bytes)
     }
-    fn reload(&self, name: &str) -> io::Result<()> {
-        self.directory()?.reload(name)
+    fn evict(&self, name: &str) -> io::Result<()> {
+        self.directory()?.evict(name)
     }
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(std::future::ready(Ok(())))

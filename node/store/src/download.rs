@@ -2,13 +2,15 @@
 //!
 //! A download is named by the hash of its content, and its blocks are recognized by theirs. So it
 //! needs no record of its progress and no syncs: after any crash, and for any later image with the
-//! same file, the intact blocks are kept.
+//! same file, the intact blocks are kept. Only the disk says which those are, because the page
+//! cache also has the blocks that a failed sync has not written.
 
 use super::error::StorageError;
-use super::files::{FileRecord, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_block};
+use super::files::{FileRecord, Source, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_block};
 use super::store::Store;
 use beam_disk::DiskFile;
 use beam_wire::message::view::FileHashes;
+use beam_wire::probe::{Bug, is_planted};
 use std::sync::Arc;
 
 const SUFFIX: &str = ".download";
@@ -61,12 +63,14 @@ impl Download {
         &self.record.hashes
     }
 
-    /// Reads the file, and returns the numbers of the blocks that it lacks.
+    /// Reads the file, and returns the numbers of the blocks that the disk lacks.
     pub fn missing(&self) -> Result<Vec<usize>, StorageError> {
+        let source =
+            if is_planted(Bug::DownloadTrustsCache) { Source::Cache } else { Source::Disk };
         let (bytes, mut missing) = (self.file.len()?, Vec::new());
         for number in 0..self.hashes().blocks.len() {
             if self.hashes().block(number).end > bytes
-                || read_block(&self.file, self.hashes(), number)?.is_none()
+                || read_block(&self.file, self.hashes(), number, source)?.is_none()
             {
                 missing.push(number);
             }

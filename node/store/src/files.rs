@@ -235,16 +235,35 @@ impl StoredFile {
         &self.record.hashes
     }
 
-    /// Reads one of its blocks from the disk, and checks it.
+    /// Reads one of its blocks, and checks it.
     pub fn block(&self, number: usize) -> Result<Vec<u8>, StorageError> {
+        self.checked_block(number, Source::Cache)
+    }
+
+    /// As [`StoredFile::block`], but from the disk. A file that is not synced yet need not be
+    /// there, and the log still has its content.
+    pub fn block_on_disk(&self, number: usize) -> Result<Vec<u8>, StorageError> {
+        let is_synced = self.is_synced.load(Ordering::Relaxed);
+        self.checked_block(number, if is_synced { Source::Disk } else { Source::Cache })
+    }
+
+    fn checked_block(&self, number: usize, source: Source) -> Result<Vec<u8>, StorageError> {
         let damaged = || {
             StorageError::Damaged(format!(
                 "{}: block {number} has a wrong checksum",
                 self.record.name
             ))
         };
-        read_block(&self.file, self.hashes(), number)?.ok_or_else(damaged)
+        read_block(&self.file, self.hashes(), number, source)?.ok_or_else(damaged)
     }
+}
+
+/// Where a block is read from.
+#[derive(Clone, Copy)]
+pub(super) enum Source {
+    /// The page cache, if that has the block.
+    Cache,
+    Disk,
 }
 
 /// Reads a block; none if it does not have its hash.
@@ -252,10 +271,14 @@ pub(super) fn read_block(
     file: &DiskFile,
     hashes: &FileHashes,
     number: usize,
+    source: Source,
 ) -> io::Result<Option<Vec<u8>>> {
     let bytes = hashes.block(number);
     let mut block = vec![0; (bytes.end - bytes.start) as usize];
-    file.read(bytes.start, &mut block)?;
+    match source {
+        Source::Cache => file.read(bytes.start, &mut block)?,
+        Source::Disk => file.read_uncached(bytes.start, &mut block)?,
+    }
     Ok(is_block(hashes, number, &block).then_some(block))
 }
 

@@ -41,7 +41,8 @@ pub struct State {
     /// What each sync takes in addition.
     pub slower: Duration,
     pub syncs_fail: bool,
-    /// The files that show writes which a failed sync has given up.
+    /// The files whose cached pages show what the disk lacks: writes that a failed sync has given
+    /// up, or bytes that have decayed.
     pub unwritten: BTreeSet<u64>,
     /// Syncs after this many do not end.
     pub hangs_after: Option<u64>,
@@ -201,6 +202,38 @@ impl State {
         for op in self.journal.iter().filter(|op| op.target() == Some(DirectoryEntry::File(file))) {
             apply(op, &mut self.files, |f| &mut f.live, &mut self.names);
         }
+    }
+
+    /// Drops the cached pages of a file. Its length stays, as that of an inode in memory does.
+    pub fn evict(&mut self, file: u64) {
+        let Some(len) = self.files.get(&file).map(|content| content.live.len()) else { return };
+        self.drop_unwritten(file);
+        self.files.entry(file).and_modify(|content| content.live.resize(len, 0));
+    }
+
+    /// Reads a file as it would be after an eviction.
+    pub fn uncached<T>(&mut self, file: u64, read: impl FnOnce(&mut State) -> T) -> T {
+        if !self.unwritten.contains(&file) {
+            return read(self);
+        }
+        let cached = self.files[&file].live.clone();
+        self.evict(file);
+        let result = read(self);
+        self.files.entry(file).and_modify(|content| content.live = cached);
+        self.unwritten.insert(file);
+        result
+    }
+
+    /// Reads what programs see of a file.
+    pub fn read(&mut self, file: u64, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        if let Some(rest) = self.failing_reads.checked_sub(1) {
+            self.failing_reads = rest;
+            return Err(io::Error::other("this disk's reads fail"));
+        }
+        let at = offset as usize;
+        let found = self.files[&file].live.get(at..at + out.len());
+        out.copy_from_slice(found.ok_or(io::ErrorKind::UnexpectedEof)?);
+        Ok(())
     }
 
     fn harden(&mut self, op: &Op) {

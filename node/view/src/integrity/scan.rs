@@ -1,9 +1,9 @@
 //! Reads everything that a view has, and compares it with what was applied.
 //!
-//! A scan takes a snapshot and reads every block of its files, then the live facts and the past
-//! versions in every order and the terms of each database, and the verdict checkpoint. So it also
-//! finds rows that are missing, or differ from what was written. It reads in slices, so that
-//! look-ups can run in between.
+//! A scan takes a snapshot and reads every block of its files from the disk, past the page cache.
+//! Then it reads the live facts and the past versions in every order and the terms of each
+//! database, and the verdict checkpoint. So it also finds rows that are missing, or differ from
+//! what was written. It reads in slices, so that look-ups can run in between.
 
 use crate::verdicts::checkpoint;
 use beam_remote::copy::received::check_term;
@@ -128,7 +128,7 @@ impl Scan {
     /// Reads the next slice. Returns its size in bytes; none when everything was read.
     pub fn slice(&mut self) -> Result<Option<u64>, StorageError> {
         if let Some((file, block)) = self.blocks.pop() {
-            return Ok(Some(file.block(block)?.len() as u64));
+            return Ok(Some(file.block_on_disk(block)?.len() as u64));
         }
         let (part, mut rows) = match self.rows.take() {
             Some(rows) => rows,

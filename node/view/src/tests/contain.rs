@@ -90,6 +90,10 @@ impl Disk for FaultyDisk {
         self.0.len(name)
     }
 
+    fn evict(&self, name: &str) -> io::Result<()> {
+        self.0.evict(name)
+    }
+
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         self.0.settled()
     }

@@ -5,7 +5,7 @@ use super::*;
 use crate::ViewError;
 use beam_disk::Disk;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_store::Disks;
+use beam_store::{Disks, Image};
 use beam_wire::env::sim::SimWorld;
 use std::sync::Arc;
 
@@ -41,11 +41,14 @@ impl Story {
         Story { model, disk, directory: tempfile::tempdir().unwrap(), chance }
     }
 
-    fn open(&self) -> Result<(Store, Applier), ViewError> {
+    fn open_store(&self) -> Result<Store, ViewError> {
         let options =
             StoreOptions { disks: Arc::new(OneDisk(self.disk.clone())), ..StoreOptions::tiny() };
-        let store =
-            Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
+        Ok(Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?)
+    }
+
+    fn open(&self) -> Result<(Store, Applier), ViewError> {
+        let store = self.open_store()?;
         Ok((store.clone(), Applier::open(store, apply_options(30, HISTORY))?))
     }
 
@@ -150,6 +153,53 @@ async fn a_failed_merge_changes_nothing_and_can_be_repeated() {
     store.remove_unused().unwrap();
     drop((store, applier));
     story.recovers();
+}
+
+#[tokio::test]
+async fn a_scan_finds_what_only_the_disk_has_lost() {
+    let story = Story::new(1);
+    let (store, mut applier) = story.open().unwrap();
+    story.follow(&store, &mut applier).unwrap();
+    store.persist().unwrap();
+    assert_eq!(scan(&store, &applier).unwrap(), None);
+
+    for name in story.files() {
+        story.disk.decay(&name, 0).unwrap();
+    }
+    assert!(scan(&store, &applier).is_err_and(|error| error.is_damage()));
+}
+
+/// Restores, copies of replicas and repartitioning resume their downloads.
+#[tokio::test]
+async fn a_download_writes_again_what_a_failed_sync_has_lost() {
+    let source = Story::new(1);
+    let (store, mut applier) = source.open().unwrap();
+    source.follow(&store, &mut applier).unwrap();
+    store.persist().unwrap();
+    let saved = store.saved_snapshot().unwrap();
+    let hashes = Vec::from_iter(saved.files().map(|file| file.hashes().clone()));
+
+    let mut target = Story::new(2);
+    let download = |syncs_fail: bool| {
+        let store = target.open_store().unwrap();
+        target.disk.fail_syncs(syncs_fail);
+        let downloads = store.downloads(&hashes)?;
+        for (download, file) in downloads.iter().zip(saved.files()) {
+            for block in download.missing()? {
+                assert!(download.put(block, &file.block(block)?)?);
+            }
+        }
+        let image = Image::decode(&Image::encode(&saved), hashes.len()).unwrap();
+        store.finish_image(image, &downloads)
+    };
+    download(true).unwrap_err();
+    target.disk.fail_syncs(false);
+    target.disk.crash(Loss::Nothing);
+    download(false).unwrap();
+
+    target.disk.crash(Loss::Unsynced);
+    assert_eq!(target.open_store().unwrap().progress(), store.progress());
+    target.recovers();
 }
 
 /// A bit flips in a file before each merge. The damage is reported, or goes away with the file.
