@@ -2,7 +2,7 @@
 
 use super::error::StoreError;
 use super::files::journal::FoundJournal;
-use super::files::metadata::{Metadata, MetadataFile, SealedSegment};
+use super::files::metadata::{METADATA, Metadata, MetadataFile, SealedSegment};
 use super::files::open::{check_committed, check_size, check_unlisted, has_log, missing_file};
 use super::files::segment::Segment;
 use super::read_budget::ReadBudget;
@@ -62,6 +62,7 @@ pub fn verify(
     if !has_log(&*disk)? {
         return Err(StoreError::NoLog);
     }
+    disk.reload(METADATA)?;
     let (metadata_file, metadata) = match MetadataFile::open(&*disk) {
         Ok(opened) => opened,
         Err(e) => return verified.add_damage(e).map(|()| verified),
@@ -120,10 +121,11 @@ impl Verified {
         number: usize,
     ) -> Result<(), StoreError> {
         let record = metadata.segments[number];
-        let segment = Segment::listed(disk, record);
+        let segment = Segment::listed(disk.clone(), record);
         if !segment.exists()? {
             return Err(missing_file(&segment));
         }
+        disk.reload(&segment.file_name())?;
         let sealed: Option<SealedSegment> = metadata.sealed.get(&record.number).copied();
         match sealed {
             Some(sealed) => {

@@ -144,6 +144,24 @@ fn damage_that_a_reader_finds_ends_the_writer() {
     });
 }
 
+#[test]
+fn verify_reads_the_disk_and_not_the_page_cache() {
+    run(async {
+        let name = "segment-000000000000";
+        let disk = log(true, 0).await;
+        let bytes = disk.bytes(name).unwrap();
+        assert_eq!(damage_entry(&disk, 1), name);
+        let damaged = disk.bytes(name).unwrap();
+
+        let disk = log(true, 0).await;
+        for at in (0..bytes.len()).filter(|at| bytes[*at] != damaged[*at]) {
+            disk.decay(name, at as u64).unwrap();
+        }
+        let verified = verify(Arc::new(disk), |_| {}).unwrap();
+        assert!(verified.damages.iter().any(|damage| damage.file == name), "{verified:?}");
+    });
+}
+
 /// Prevents damage that is reported without its place, or that hides further damage.
 #[test]
 fn verify_reports_all_damage() {

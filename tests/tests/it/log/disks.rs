@@ -359,13 +359,20 @@ fn large(i: u64) -> Bytes {
 
 /// Damages the entry `large(1)`, and returns its file.
 fn rot(disk: &SimDisk) -> &'static str {
+    damage_first_entry(disk, SimDisk::corrupt)
+}
+
+fn damage_first_entry(
+    disk: &SimDisk,
+    damage: fn(&SimDisk, &str, u64) -> std::io::Result<()>,
+) -> &'static str {
     let file = "segment-000000000000";
     let bytes = disk.bytes(file).unwrap();
     let marks = bytes.windows(18).enumerate().filter(|(_, w)| *w == b"the entry 00000001");
     let places: Vec<u64> = marks.map(|(at, _)| at as u64).collect();
     assert!(!places.is_empty(), "the entry is in this segment");
     // Unused pages may contain it, too.
-    places.into_iter().for_each(|at| disk.corrupt(file, at).unwrap());
+    places.into_iter().for_each(|at| damage(disk, file, at).unwrap());
     file
 }
 
@@ -399,6 +406,29 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
             [""; 0],
             "the damaged entry is truncated"
         );
+    });
+}
+
+/// The entry is still in the memory of the node, in that of redb, and in the page cache.
+#[test]
+fn a_scan_finds_what_only_the_disk_has_lost_of_the_last_segment() {
+    SimWorld::run(67, |world| async move {
+        let mut cluster = cluster_with_small_segments(&world);
+        cluster.options.store.segment_bytes = 64 << 20;
+        cluster.options.store.cache_bytes = 64 << 20;
+        cluster.options.store.journal_bytes = 0;
+        // The first scan begins after an hour in a day.
+        cluster.options.store.scan_every = 24 * ms(20_000);
+        cluster.start_all().await;
+        let client = cluster.client("or");
+        client.append((0..3).map(large).collect(), cluster.deadline_in(10)).await.unwrap();
+        cluster.env.sleep(ms(1000)).await;
+
+        let file = damage_first_entry(&cluster.machines["log-ie"].disk, SimDisk::decay);
+        cluster.env.sleep(ms(25_000)).await;
+        let status = client.status(&name("log-ie"), cluster.deadline_in(5)).await.unwrap();
+        let warning = status.warnings.concat();
+        assert!(warning.starts_with(&format!("a scan has found damage in {file}: ")), "{warning}");
     });
 }
 

@@ -89,6 +89,13 @@ impl Segment {
         Ok(self.disk.len(&self.file_name())?)
     }
 
+    /// Makes the next reads of a sealed segment reach the disk, and not the caches of redb and of
+    /// the kernel.
+    pub fn evict(&self) -> Result<(), StoreError> {
+        self.close_sealed()?;
+        Ok(self.disk.evict(&self.file_name())?)
+    }
+
     /// Opens it for writing, and repairs it after a crash.
     pub fn open_for_writing(&self) -> Result<(), StoreError> {
         let mut file = self.write_lock();

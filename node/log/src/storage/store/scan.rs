@@ -3,18 +3,25 @@
 //! Old entries are rarely read, except by a new leader. Without a scan, damage would show just when
 //! another node has failed.
 //!
+//! A scan reads the disk, and no cache. redb can open only a sealed segment afresh, so a scan first
+//! seals the last one, which also takes the entries of the journal.
+//!
 //! What a scan finds is a warning. The role stays in service until a reader needs the damaged
 //! entries: otherwise a scan could take the majority from a log that works.
 
 use super::LogStore;
 use crate::storage::error::REBUILDS_ITSELF;
 use crate::storage::error::StoreError;
+use crate::storage::free_space::SpaceStatus;
+use crate::storage::read_budget::ReadBudget;
 use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use std::time::Duration;
 
 const SLICE_BYTES: usize = 1 << 20;
 /// The pause after each slice, so that a scan reads at most 20 MiB a second.
 const SLICE_PAUSE: Duration = Duration::from_millis(50);
+/// A scan waits no longer for the last segment to be sealed, and then reads the others.
+const SEAL_WITHIN: Duration = Duration::from_secs(10);
 /// The first scan begins after this fraction of the interval, so that a node which restarts often
 /// scans, too.
 const FIRST_AFTER_ONE_IN: u32 = 24;
@@ -38,28 +45,63 @@ impl LogStore {
         self.shared.state().scan_warning.clone()
     }
 
-    /// Reads the committed entries as any reader does: the newest ones come from memory.
+    /// Reads the committed entries of the sealed segments.
     async fn scan(&self, retry_after: Duration) {
-        let Some(last) = self.state().committed.map(|id| id.index) else { return };
-        let (env, shared) = (&self.shared.env, self.shared.clone());
-        if let Err(error) = env.blocking(move || shared.segments.close_all()).await {
-            tracing::warn!("a scan could not close a segment: {error}");
+        let env = &self.shared.env;
+        let Some(committed) = self.state().committed.map(|id| id.index) else { return };
+        let has_room = self.shared.state().space.0 == SpaceStatus::Sufficient;
+        let is_sealed =
+            has_room && matches!(env.timeout(SEAL_WITHIN, self.seal()).await, Ok(Ok(_)));
+        if !is_sealed {
+            tracing::warn!("a scan skips the last segment of the log, which could not be sealed");
         }
+        let first_unsealed = self.shared.state().segments.last().map_or(0, |s| s.record.first);
+        let end = first_unsealed.min(committed + 1);
+
         let mut next = 0;
-        while next <= last && !self.has_ended() {
-            let mut failure = None;
-            let read =
-                self.entries_or(next, last, SLICE_BYTES, |error| failure = Some(error)).await;
-            self.set_scan_warning(failure.map(warning));
-            match read {
-                Ok(entries) => {
-                    // There are none if a truncation has removed the rest.
-                    next = entries.last().map_or(last, |entry| entry.log_id.index) + 1;
+        while next < end && !self.has_ended() {
+            match self.scan_slice(next, end).await {
+                Ok(following) => {
+                    next = following;
+                    self.set_scan_warning(None);
                     env.sleep(SLICE_PAUSE).await;
                 }
-                Err(_) => env.sleep(retry_after).await,
+                Err(error) => {
+                    self.set_scan_warning(Some(warning(error)));
+                    env.sleep(retry_after).await;
+                }
             }
         }
+    }
+
+    /// Reads some of the entries within `from..end`. Returns the index at which the scan continues.
+    async fn scan_slice(&self, from: u64, end: u64) -> Result<u64, StoreError> {
+        let (first, segments, generation) = {
+            let state = self.shared.state();
+            let first = from.max(state.first());
+            if first >= end {
+                return Ok(end);
+            }
+            (first, state.segments_of(first, end - 1), state.generation)
+        };
+        let Some(segment) = segments.first().cloned() else { return Ok(end) };
+        let last = segments.get(1).map_or(end, |next| next.record.first) - 1;
+        // Otherwise, an earlier slice has evicted this segment.
+        let begins_segment = from <= segment.record.first || from < first;
+
+        let shared = self.shared.clone();
+        let read = move || {
+            if begins_segment {
+                segment.evict()?;
+            }
+            shared.segments.read(&[segment], first, last, &mut ReadBudget::new(SLICE_BYTES))
+        };
+        let entries = self.shared.env.blocking(read).await;
+        // A truncation may have removed the file during the read.
+        if self.shared.state().generation != generation {
+            return Ok(from);
+        }
+        Ok(first + entries?.len() as u64)
     }
 
     fn set_scan_warning(&self, warning: Option<String>) {

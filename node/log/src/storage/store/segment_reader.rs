@@ -55,14 +55,6 @@ impl SegmentReader {
         }
     }
 
-    /// Closes the sealed segments, so that the next reads come from the disk, and not from their
-    /// caches.
-    pub fn close_all(&self) -> Result<(), StoreError> {
-        let recent =
-            std::mem::take(&mut *self.recent.lock().unwrap_or_else(PoisonError::into_inner));
-        recent.iter().try_for_each(|segment| segment.close_sealed())
-    }
-
     /// Closes the least recently read segment if too many are open.
     fn keep_open(&self, segment: &Arc<Segment>) -> Result<(), StoreError> {
         let oldest = {
