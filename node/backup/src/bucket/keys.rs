@@ -2,6 +2,7 @@
 
 use super::BucketError;
 use beam_wire::env::Env;
+use beam_wire::env::files::{directory_of, sync_directory};
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -48,8 +49,14 @@ impl Keys {
     pub fn create(env: &Env, file: &Path) -> Result<(), BucketError> {
         let text = format!("{}\n", blake3::Hash::from(env.random::<32>()));
         let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
-        let written = created
-            .and_then(|mut new| new.write_all(text.as_bytes()).and_then(|()| new.sync_all()));
+        let written = created.and_then(|mut new| {
+            let synced = new
+                .write_all(text.as_bytes())
+                .and_then(|()| new.sync_all())
+                .and_then(|()| sync_directory(directory_of(file)));
+            // The file would pass for a key until the next reboot, and its backups would be lost.
+            synced.or_else(|why| fs::remove_file(file).and(Err(why)))
+        });
         written.map_err(|why| {
             BucketError::Settings(format!("cannot create {}: {why}", file.display()))
         })

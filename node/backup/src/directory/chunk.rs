@@ -5,7 +5,6 @@ use super::manifest::{ChunkRecord, ManifestError, at, write_file};
 use beam_wire::message::log::Entry;
 use beam_wire::{LogIndex, codec};
 use serde::{Deserialize, Serialize};
-use std::fs;
 use std::path::Path;
 
 /// The size of the entries of a chunk, unless the last entry exceeds it. An interrupted backup
@@ -60,7 +59,7 @@ pub(super) fn read_packed(path: &Path, length: u64, blake3: &str) -> Result<Vec<
 
 /// As [`read_packed`], for what [`write_hashed`] wrote.
 pub(super) fn read_hashed(path: &Path, length: u64, blake3: &str) -> Result<Vec<u8>, String> {
-    let bytes = fs::read(path).map_err(|e| match e.kind() {
+    let bytes = beam_disk::uncached::read(path).map_err(|e| match e.kind() {
         std::io::ErrorKind::NotFound => "it is missing".to_owned(),
         _ => e.to_string(),
     })?;

@@ -5,7 +5,7 @@ use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, LogIndex, Name, Version};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
@@ -176,8 +176,8 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
     format: u32,
 ) -> Result<Option<M>, ManifestError> {
     let path = directory.join(MANIFEST);
-    let text = match fs::read_to_string(&path) {
-        Ok(text) => text,
+    let bytes = match beam_disk::uncached::read(&path) {
+        Ok(bytes) => bytes,
         Err(e) if matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
             return Ok(None);
         }
@@ -185,7 +185,7 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
     };
     let damaged = |why: String| ManifestError::Damaged { path: path.clone(), why };
     let json: serde_json::Value =
-        serde_json::from_str(&text).map_err(|e| damaged(e.to_string()))?;
+        serde_json::from_slice(&bytes).map_err(|e| damaged(e.to_string()))?;
     if let Some(found) =
         json["manifest"]["format"].as_u64().filter(|found| !(1..=u64::from(format)).contains(found))
     {

@@ -4,14 +4,17 @@
 use super::delete_from;
 use super::failure::{failure, read_failure};
 use crate::bucket::{Listed, Objects, Page, RequestError, Sent};
-use beam_disk::private;
+use beam_disk::{private, uncached};
+use beam_wire::env::off_network;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt};
+use object_store::{
+    GetOptions, GetRange, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt,
+};
 use std::path::PathBuf;
 
 pub struct Directory(pub PathBuf);
@@ -47,6 +50,11 @@ impl Objects for Directory {
                 ..GetOptions::default()
             };
             let file = self.files()?.get_opts(&name.into(), options).await.map_err(read_failure)?;
+            // A check of the backup must see what its disk holds.
+            if let GetResultPayload::File(opened, _) = &file.payload {
+                off_network(|| uncached::evict(opened))
+                    .map_err(|why| RequestError::Refused(why.to_string()))?;
+            }
             file.bytes().await.map_err(failure)
         };
         stream::once(reading).boxed()
