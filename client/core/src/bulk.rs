@@ -224,6 +224,10 @@ impl BulkTransaction {
         self.commit_within(timeout).await
     }
 
+    pub(crate) fn id(&self) -> TransactionId {
+        self.id
+    }
+
     /// A transaction with the same id and the same facts, which are not sent again. At most one of
     /// the two is committed.
     pub(crate) async fn fork(&mut self) -> Result<BulkTransaction, ClientError> {

@@ -14,8 +14,10 @@ use crate::bulk::BulkTransaction;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::internal::ClientErrorInternals;
+use crate::proof::{ProofCalls, Written};
 use crate::statement::Statement;
 use beam_wire::database::DatabaseName;
+use beam_wire::message::log::Place;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{OF_VALIDATION, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{CallError, Code, Position, Term, Version};
@@ -137,13 +139,18 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::graph`]. A missing database and a version before its history show here, before
-    /// the stream is read.
+    /// the stream is read. The stream ends with [`ClientError::EpochChanged`] if the log has lost
+    /// the version meanwhile: its facts may then be of two different states.
     pub async fn facts(
         &self,
         at: Version,
     ) -> Result<BoxStream<'static, Result<Quad, ClientError>>, ClientError> {
         let (client, position) = (self.for_one_call(), Position::Exact(at));
         let settings = client.facts_of_graph(Some(SETTINGS_GRAPH), position).await?;
+        let place = client.prove_place(Place::of(at)).await?;
+        let reader = client.clone();
+        let proof = stream::once(async move { reader.prove_place(place).await })
+            .try_filter_map(|_| std::future::ready(Ok(None)));
 
         // Each call begins when the one before it has ended.
         let [of_shapes, of_default] = [Some(SHAPES_GRAPH), None].map(|graph| {
@@ -153,7 +160,7 @@ impl Client {
         let of_named =
             stream::once(async move { client.facts_of_named_graphs(position).await }).try_flatten();
 
-        let all = settings.chain(of_shapes).chain(of_named).chain(of_default);
+        let all = settings.chain(of_shapes).chain(of_named).chain(of_default).chain(proof);
         Ok(all.try_filter(|quad| std::future::ready(!is_of_load(quad))).boxed())
     }
 
@@ -307,6 +314,7 @@ impl Client {
             committed => return committed.map(|version| (version, version)),
         }
 
+        let id = data.id();
         let filled =
             data.commit_unvalidated(timeout).await.map_err(|error| match error.code() {
                 Some(Code::TooLarge | Code::QueryTooLarge) => with_consequence(
@@ -318,9 +326,11 @@ impl Client {
         if shapes.new.is_empty() {
             return Ok((filled, filled));
         }
+        let written = [Written { id, version: filled }];
+        let proof = self.prove(None, &written, timeout).await?;
         let validating = async {
             let mut again = self.bulk().await?;
-            self.confirm(Some(filled), timeout).await?;
+            self.prove(proof.clone(), &[], timeout).await?;
             replace_shapes(&mut again, &[], &shapes.new).await?;
             again.commit_within(timeout).await
         };
@@ -329,7 +339,7 @@ impl Client {
              failed"
         );
         let validated = validating.await;
-        self.confirm(Some(filled), timeout).await?;
+        self.prove(proof, &[], timeout).await?;
         Ok((filled, validated.map_err(|cause| with_consequence(&left, &cause))?))
     }
 }

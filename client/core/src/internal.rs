@@ -12,6 +12,7 @@ pub use crate::load::FileLoadCalls;
 pub use crate::named_load::NamedLoadCalls;
 pub use crate::not_undone::NotUndoneCalls;
 pub use crate::open::OpenTransactionInternals;
+pub use crate::proof::ProofCalls;
 pub use crate::query::StatusCalls;
 pub use crate::revert::RevertCalls;
 pub use crate::running::RunningCalls;

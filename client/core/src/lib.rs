@@ -27,6 +27,7 @@ mod nodes;
 mod not_undone;
 mod open;
 mod pace;
+mod proof;
 mod query;
 mod reach;
 mod report;
@@ -62,6 +63,7 @@ pub use load::{
 pub use named_load::NamedLoad;
 pub use not_undone::NotUndone;
 pub use open::OpenTransaction;
+pub use proof::Proof;
 pub use report::{Notice, UpdateReport};
 pub use running::NodeQueries;
 pub use session::Session;

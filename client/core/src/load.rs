@@ -4,6 +4,9 @@
 //! api nodes hold writes back while the views or the links are behind. A window limits the bytes in
 //! flight to what commits in two seconds, so that no transaction waits until it is hedged or timed
 //! out.
+//!
+//! A transaction is reported once the load has [proved](crate::proof) it. One proof runs at a time,
+//! beside the writes, and covers all that was acknowledged since the last one.
 
 mod same_database;
 
@@ -12,6 +15,7 @@ use crate::error::ClientError;
 use crate::internal::ClientErrorInternals;
 use crate::internal::NamedLoadCalls;
 use crate::named_load::NamedLoad;
+use crate::proof::{Proof, Written};
 use beam_wire::command::Builder;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -42,6 +46,9 @@ const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
 const HORIZON: Duration = Duration::from_secs(2);
 /// The first window of a load holds four of the largest transactions.
 const FIRST_WINDOW_BYTES: usize = 3 << 20;
+
+/// A load sends no more while so many transactions wait for the next proof: over ten seconds of it.
+const UNPROVED_MAX: usize = 4096;
 
 /// The default of [`LoadOptions::patience`].
 pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
@@ -165,7 +172,8 @@ impl Client {
     /// # Errors
     /// [`LoadError::Source`] if the input stream returns an error; [`LoadError::Write`] if a
     /// transaction fails, or if the database was dropped meanwhile, even if another one has taken
-    /// its name.
+    /// its name. Its error is [`ClientError::EpochChanged`] if committed transactions are lost: by
+    /// a recovery, a restore, or disks that were put back.
     pub async fn load<E>(
         &self,
         batches: impl Stream<Item = Result<Builder, E>>,
@@ -211,28 +219,41 @@ impl Client {
         let mut probe_at = self.env().now() + SILENCE_MAX;
         let (began, mut window, mut bytes_in_flight) =
             (self.env().now(), Window::new(FIRST_WINDOW_BYTES), 0);
+        let mut proof = named.and_then(NamedLoad::proof);
+        let mut unproved = Vec::new();
+        let mut proving = FuturesUnordered::new();
         loop {
+            if proving.is_empty() && !unproved.is_empty() {
+                let next = std::mem::take(&mut unproved);
+                proving.push(self.prove_batches(proof.clone(), next, database, options.patience));
+            }
+            let is_busy = !writes.is_empty() || !proving.is_empty();
             let has_room = writes.len() < options.in_flight
+                && unproved.len() < UNPROVED_MAX
                 && bytes_in_flight < window.bytes(self.env().now() - began);
             let reads = !ended && failed.is_none() && refused.is_none() && has_room;
             // Writes continue while the input stream waits.
             tokio::select! {
                 biased;
+                Some(proved) = proving.next(), if !proving.is_empty() => {
+                    let batches;
+                    (proof, batches) = proved
+                        .map_err(|error| LoadError::Write { loaded, error: Box::new(error) })?;
+                    named.inspect(|load| load.set_proof(proof.clone()));
+                    for Acknowledged { number, facts, written } in batches {
+                        loaded.facts += facts;
+                        loaded.transactions += 1;
+                        loaded.version = loaded.version.max(Some(written.version));
+                        report(LoadEvent::Committed { loaded, complete: complete.add(number) });
+                    }
+                }
                 Some(written) = writes.next(), if !writes.is_empty() => match written {
-                    Ok(((number, facts, version), Sent { bytes, ahead_bytes, at })) => {
+                    Ok((batch, Sent { bytes, ahead_bytes, at })) => {
                         let now = self.env().now();
                         bytes_in_flight -= bytes;
                         window.answered(ahead_bytes, now - at, HORIZON, now - began);
-                        let known = named.map_or(loaded.version, NamedLoad::reached);
-                        if let Err(error) = self.still_has(known, version, options.patience).await {
-                            return Err(LoadError::Write { loaded, error: Box::new(error) });
-                        }
-                        named.inspect(|load| load.reach(version));
-                        loaded.facts += facts;
-                        loaded.transactions += 1;
-                        loaded.version = loaded.version.max(Some(version));
-                        probe_at = self.env().now() + SILENCE_MAX;
-                        report(LoadEvent::Committed { loaded, complete: complete.add(number) });
+                        probe_at = now + SILENCE_MAX;
+                        unproved.push(batch);
                     }
                     // The cluster works, so the others in flight will end soon, and are counted.
                     Err(error) if ClientError::is_refusal(&error) => {
@@ -240,7 +261,7 @@ impl Client {
                     }
                     Err(error) => return Err(LoadError::Write { loaded, error: Box::new(error) }),
                 },
-                Some(reason) = probes.next(), if !probes.is_empty() && !writes.is_empty() => {
+                Some(reason) = probes.next(), if !probes.is_empty() && is_busy => {
                     // A commit in the meantime has postponed the next probe.
                     let is_late = self.env().now() >= probe_at;
                     if let Some(error) = Option::as_ref(&reason).filter(|_| is_late) {
@@ -250,7 +271,7 @@ impl Client {
                 }
                 batch = batches.next(), if reads => match batch {
                     Some(Ok((batch, files))) => {
-                        if writes.is_empty() {
+                        if !is_busy {
                             probe_at = self.env().now() + SILENCE_MAX;
                         }
                         bytes_in_flight += batch.bytes();
@@ -272,9 +293,7 @@ impl Client {
                     Some(Err(error)) => failed = Some(error),
                     None => ended = true,
                 },
-                () = self.env().sleep_until(probe_at),
-                    if !writes.is_empty() && probes.is_empty() =>
-                {
+                () = self.env().sleep_until(probe_at), if is_busy && probes.is_empty() => {
                     probes.push(self.probe());
                 }
                 else => break,
@@ -284,25 +303,34 @@ impl Client {
             (Some(error), _) => Err(LoadError::Write { loaded, error }),
             (None, Some(error)) => Err(LoadError::Source { loaded, error }),
             (None, None) => {
+                let failed = |error| LoadError::Write { loaded, error: Box::new(error) };
+                // The input may have ended long after its last batch.
+                Box::pin(self.prove(proof, &[], options.patience)).await.map_err(failed)?;
                 let deadline = self.env().now() + options.patience;
-                let checked = self.retry_until(deadline, || database.check(self)).await;
-                checked
-                    .map(|()| loaded)
-                    .map_err(|error| LoadError::Write { loaded, error: Box::new(error) })
+                self.retry_until(deadline, || database.check(self)).await.map_err(failed)?;
+                Ok(loaded)
             }
         }
     }
 
-    /// Checks that no restore or recovery has lost a version.
-    pub(crate) async fn confirm(
+    /// Adds some batches to a proof, and returns them with it.
+    async fn prove_batches(
         &self,
-        known: Option<Version>,
+        before: Option<Proof>,
+        batches: Vec<Acknowledged>,
+        database: &SameDatabase,
         patience: Duration,
-    ) -> Result<(), ClientError> {
-        let deadline = self.env().now() + patience;
-        let latest =
-            self.retry_until(deadline, || self.version_of(Position::Latest)).await?.version;
-        self.still_has(known, latest, patience).await
+    ) -> Result<(Option<Proof>, Vec<Acknowledged>), ClientError> {
+        let written = Vec::from_iter(batches.iter().map(|batch| batch.written));
+        match self.prove(before, &written, patience).await {
+            Ok(proof) => Ok((proof, batches)),
+            // Views also reject what is sent to a dropped database, which is the better reason.
+            Err(lost @ ClientError::EpochChanged { .. }) => match database.check(self).await {
+                Err(dropped) if dropped.code() == Some(Code::NoDatabase) => Err(dropped),
+                _ => Err(lost),
+            },
+            Err(error) => Err(error),
+        }
     }
 
     /// Why the log can't commit, if it can't: a linearizable read needs a majority, too.
@@ -310,20 +338,6 @@ impl Client {
         let error = self.within(PROBE_TIMEOUT).query_all("ASK {}", Position::Latest).await.err()?;
         // An overloaded cluster commits, but slowly.
         Some(error).filter(|error| !matches!(error.code(), Some(Code::Deadline | Code::Overloaded)))
-    }
-
-    /// Checks that a recovery during the load has not lost committed transactions.
-    async fn still_has(
-        &self,
-        known: Option<Version>,
-        version: Version,
-        patience: Duration,
-    ) -> Result<(), ClientError> {
-        let Some(known) = known.filter(|known| known.epoch != version.epoch) else { return Ok(()) };
-        let (before, deadline) =
-            (Position::AtLeast(known.min(version)), self.env().now() + patience);
-        self.retry_until(deadline, || self.query_all("ASK {}", before)).await?;
-        Ok(())
     }
 
     /// Writes a batch. Retries tolerate elections, restarts and overload, which are likely during
@@ -335,7 +349,7 @@ impl Client {
         files: Option<(&NamedLoad, Vec<(String, u64)>)>,
         database: &SameDatabase,
         patience: Duration,
-    ) -> Result<(u64, u64, Version), ClientError> {
+    ) -> Result<Acknowledged, ClientError> {
         let (facts, deadline) = (batch.len() as u64, self.env().now() + patience);
         let client = self.for_load().ending(deadline);
         if let Some((load, files)) = files {
@@ -361,7 +375,10 @@ impl Client {
                 client.send(&mut write, false).await
             };
             match sending.await {
-                Ok(written) => return Ok((number, facts, written.version)),
+                Ok(reply) => {
+                    let written = Written { id: write.id(), version: reply.version };
+                    return Ok(Acknowledged { number, facts, written });
+                }
                 Err(error) => self.pause_after(error, deadline).await?,
             }
         }
@@ -369,7 +386,7 @@ impl Client {
 
     /// Repeats a call after temporary errors, until the deadline. With an async closure, the
     /// caller's future would not be `Send`.
-    async fn retry_until<T, F: Future<Output = Result<T, ClientError>>>(
+    pub(crate) async fn retry_until<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
         deadline: Instant,
         mut call: impl FnMut() -> F,
@@ -431,15 +448,14 @@ pub impl Client {
     ) -> Result<LoadProgress, LoadError<E>> {
         self.load_batches(Some(load), batches, options, report).await
     }
+}
 
-    /// Checks that the database has all that a load has committed so far.
-    ///
-    /// # Errors
-    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as
-    /// [`Client::query_all`].
-    async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
-        self.confirm(load.reached(), patience).await
-    }
+/// A batch that is committed.
+struct Acknowledged {
+    /// The number of the batch in the stream.
+    number: u64,
+    facts: u64,
+    written: Written,
 }
 
 /// A transaction in the window of a load.

@@ -4,8 +4,8 @@
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::load::LOADS_IN_FLIGHT;
+use crate::proof::Proof;
 use crate::reach::Changes;
-use beam_wire::Version;
 use beam_wire::command::Builder;
 use beam_wire::internal::PeerInternals;
 use beam_wire::internal::ReceiptInternals;
@@ -31,8 +31,8 @@ pub struct NamedLoad {
     receipts: Mutex<Vec<[Term; 3]>>,
     /// An interrupted load whose receipts may be there, too.
     resumed: Mutex<Option<LoadId>>,
-    /// A version that includes all of its transactions, of all files.
-    reached: Mutex<Option<Version>>,
+    /// The proof of all its transactions that were reported, of all files.
+    proof: Mutex<Option<Proof>>,
 }
 
 impl NamedLoad {
@@ -47,14 +47,15 @@ impl NamedLoad {
         *lock(&self.resumed) = Some(id);
     }
 
-    /// Notes a version that has some of its facts, for [`Client::confirm_load`].
-    pub fn reach(&self, version: Version) {
-        let mut reached = lock(&self.reached);
-        *reached = Some(version).max(*reached);
+    /// Replaces the proof of its transactions. A load that is resumed begins with that of the
+    /// interrupted one.
+    pub fn set_proof(&self, proof: Option<Proof>) {
+        *lock(&self.proof) = proof;
     }
 
-    pub(crate) fn reached(&self) -> Option<Version> {
-        *lock(&self.reached)
+    /// The proof of all transactions that were reported as committed; none before the first.
+    pub fn proof(&self) -> Option<Proof> {
+        lock(&self.proof).clone()
     }
 
     /// Returns the name of the load. Returns none before its first transaction, and if the api

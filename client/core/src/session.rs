@@ -3,13 +3,12 @@
 use crate::answer::{Answer, QueryResult};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
-use crate::reach::Changes;
+use crate::proof::ProofCalls;
 use crate::report::UpdateReport;
 use crate::statement::Statement;
 use crate::transaction::{Committed, Transaction};
 use beam_wire::command::Builder;
-use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiPlace, Outcome};
+use beam_wire::message::api::Outcome;
 use beam_wire::message::log::Place;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Code, Epoch, Position, Version};
@@ -83,20 +82,6 @@ impl Client {
     /// process.
     pub fn resume_session(&self, place: Place) -> Session {
         Session::new(self.clone(), Some(place))
-    }
-
-    /// Has the log check a place, and returns it with the parts that it lacks.
-    pub(crate) async fn prove_place(&self, place: Place) -> Result<Place, ClientError> {
-        let asking = self.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move {
-                match peer.ask(&ApiPlace { place }, deadline).await {
-                    // An api node of an older release.
-                    Err(error) if error.code == Code::UnknownKind => Ok(place),
-                    reply => reply,
-                }
-            })
-        });
-        Box::pin(asking).await
     }
 }
 

@@ -238,7 +238,11 @@ impl Client {
 
     /// Commits an empty transaction with an idempotency key, so that no later request with this key
     /// can commit. If one has already committed, returns its version.
-    async fn claim(&self, id: TransactionId, at: Version) -> Result<Option<Version>, ClientError> {
+    pub(crate) async fn claim(
+        &self,
+        id: TransactionId,
+        at: Version,
+    ) -> Result<Option<Version>, ClientError> {
         let mut write = Write {
             key: Key::Provided(id),
             epoch: at.epoch,
@@ -538,6 +542,11 @@ pub(crate) struct Write {
 }
 
 impl Write {
+    /// The id, which a recovery may replace.
+    pub fn id(&self) -> TransactionId {
+        self.key.id()
+    }
+
     /// Encodes the write again for a new epoch.
     fn renew(&mut self, now: Version, env: &Env) -> Result<(), ClientError> {
         self.key = self.key.valid_at(now, env)?;

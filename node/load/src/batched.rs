@@ -8,8 +8,8 @@ use crate::numbers::Numbers;
 use crate::pipeline::{Event, History, WrittenBatch, load_with};
 use crate::plural::count;
 use crate::{Interrupted, Temporary, whole};
-use anyhow::{Context, Result, anyhow};
-use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, Receipt, SHAPES_GRAPH};
+use anyhow::{Result, anyhow};
+use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, SHAPES_GRAPH};
 use beam_client::{LoadError, LoadOptions, LoadProgress};
 use beam_client_core::LoadId;
 use beam_client_core::NamedLoad;
@@ -17,11 +17,14 @@ use beam_client_core::internal::ClientErrorInternals;
 use beam_client_core::internal::ContextCalls;
 use beam_client_core::internal::FileLoadCalls;
 use beam_client_core::internal::NamedLoadCalls;
+use beam_client_core::internal::ProofCalls;
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::read::{FileNumber, Progress, Quad, Quads, file_name};
-use beam_wire::{Code, Position, Term, Version};
+use beam_wire::{Code, Position, Term};
+use futures::stream;
 use indicatif::HumanCount;
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -151,7 +154,7 @@ impl<'a> Load<'a> {
             self.journal.resume(self.client, &self.job.files).await?;
         }
         self.journal.load().into_iter().for_each(|id| self.named.resume(id));
-        self.journal.version().into_iter().for_each(|version| self.named.reach(version));
+        self.named.set_proof(self.journal.proof());
         let began = env.now();
         if self.journal.files() < self.job.files.len() {
             self.write_rest().await?;
@@ -159,12 +162,7 @@ impl<'a> Load<'a> {
         self.findings.note_rest();
         self.findings.keep_prefixes(self.client).await;
         if !self.shapes.is_empty() {
-            let version = self
-                .write_shapes()
-                .await
-                .context("the data is loaded, but not the shapes that came with it")?;
-            self.confirm().await?;
-            self.named.reach(version);
+            self.write_shapes().await?;
             self.summary.graphs.insert(Term::Iri(SHAPES_GRAPH.into()));
         }
 
@@ -188,27 +186,33 @@ impl<'a> Load<'a> {
         Ok(())
     }
 
-    /// Fails if a restore or a recovery has lost some of the facts.
+    /// Fails if the log has lost some of the facts.
     async fn confirm(&mut self) -> Result<()> {
-        let confirmed = self.client.confirm_load(&self.named, self.job.settings.patience).await;
+        let Some(proof) = self.named.proof() else { return Ok(()) };
+        let confirmed = self.client.confirm(proof, self.job.settings.patience).await;
         confirmed.map_err(|error| {
             self.explain(LoadError::Write { loaded: LoadProgress::default(), error: error.into() })
         })
     }
 
-    async fn write_shapes(&mut self) -> Result<Version, ClientError> {
-        let mut shapes = std::mem::take(&mut self.shapes);
-        let name = self
-            .files_of_shapes
-            .map(|(_, last)| name_in_history(&file_name(&self.job.files[last])));
-        if let Some(receipt) = self
-            .client
-            .load_receipt(&self.named, &name.unwrap_or_default(), shapes.len() as u64)
-            .await?
-        {
-            shapes.insert(receipt, Some(Receipt::graph()))?;
+    async fn write_shapes(&mut self) -> Result<()> {
+        let shapes = stream::iter([Ok::<_, Infallible>(std::mem::take(&mut self.shapes))]);
+        let last = self.files_of_shapes.map(|(_, last)| file_name(&self.job.files[last]));
+        let name = name_in_history(&last.unwrap_or_default());
+        let options = LoadOptions::default().patience(self.job.settings.patience);
+        match self.client.load_file(&self.named, &name, shapes, options, |_| {}).await {
+            Ok(loaded) => {
+                self.summary.version = loaded.version;
+                Ok(())
+            }
+            Err(LoadError::Write { loaded, error }) if error.code() == Some(Code::WrongEpoch) => {
+                Err(self.explain(LoadError::Write { loaded, error }))
+            }
+            Err(LoadError::Write { error, .. }) => {
+                Err(anyhow!(*error)
+                    .context("the data is loaded, but not the shapes that came with it"))
+            }
         }
-        Ok(*self.summary.version.insert(self.client.write(shapes).await?))
     }
 
     /// Loads the files that an interrupted load has left, or else all.
@@ -282,7 +286,7 @@ impl<'a> Load<'a> {
         complete: &[WrittenBatch],
     ) -> Result<()> {
         self.summary.version = loaded.version.or(self.summary.version);
-        self.journal.set_load(self.named.id());
+        self.journal.set_load(&self.named);
         for (file, facts) in complete.iter().flat_map(|batch| &batch.files) {
             let open = rest.file(*file);
             (open.facts, open.has_facts) = (open.facts + facts, true);
@@ -436,7 +440,7 @@ impl<'a> Load<'a> {
     /// query of the latest version would wait as long.
     async fn until_applied(&self) -> Result<()> {
         self.job.observer.begin_step("applying", None);
-        let target = self.client.query_all("ASK {}", Position::Latest).await?.version;
+        let mut target = self.client.query_all("ASK {}", Position::Latest).await?.version;
         loop {
             let status = self.client.status().await?;
             let covered = status.recent.map_or(0, |recent| recent.index.0);
@@ -448,6 +452,9 @@ impl<'a> Load<'a> {
                 .observer
                 .set_state(format!("{} left", count(target.index.0 - covered, "entry")));
             self.client.env().sleep(Duration::from_millis(200)).await;
+            // A log that has gone back may never reach the target again.
+            let latest = self.client.version_of(Position::Latest).await?.version;
+            target.index = target.index.min(latest.index);
         }
     }
 
@@ -464,8 +471,8 @@ impl<'a> Load<'a> {
             LoadError::Source { error, .. } => anyhow!("{error}{go_on}"),
             LoadError::Write { error, .. } if error.code() == Some(Code::WrongEpoch) => {
                 anyhow!(*error).context(
-                    "a restore or a recovery has lost facts of this load: run the same command \
-                     again, which loads all of them",
+                    "a restore or a recovery has lost facts of this load, or disks were put back: \
+                     run the same command again, which loads all of them",
                 )
             }
             LoadError::Write { error, .. } if is_temporary(&error) => {

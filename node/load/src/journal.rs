@@ -5,9 +5,8 @@ use crate::plural::count;
 use crate::record::{FilesHash, Record, RecordFile};
 use anyhow::Result;
 use beam_client::{Client, Version};
-use beam_client_core::LoadId;
+use beam_client_core::{LoadId, NamedLoad, Proof};
 use beam_rdf::batch::FactPosition;
-use beam_wire::{Epoch, LogIndex};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -98,11 +97,9 @@ impl Journal {
         self.record.file_number
     }
 
-    /// A version that includes all that is loaded.
-    pub fn version(&self) -> Option<Version> {
-        self.record
-            .version
-            .map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
+    /// The proof of all that is loaded.
+    pub fn proof(&self) -> Option<Proof> {
+        self.record.proof()
     }
 
     /// The name of the load in the history.
@@ -110,8 +107,10 @@ impl Journal {
         self.record.load
     }
 
-    pub fn set_load(&mut self, load: Option<LoadId>) {
-        self.record.load = load;
+    /// Takes the name and the proof of the load.
+    pub fn set_load(&mut self, load: &NamedLoad) {
+        self.record.load = load.id();
+        self.record.proof = load.proof();
     }
 
     /// All facts of the file before `mark` are loaded.
@@ -147,8 +146,7 @@ impl Journal {
 
     /// The next file has changed, and is loaded from its beginning.
     pub fn restart_file(&mut self) {
-        let Record { files, files_hash, version, ask, load, .. } = std::mem::take(&mut self.record);
-        self.record = Record { files, files_hash, version, ask, load, ..Record::default() };
+        self.record.restart_file();
     }
 
     /// Forgets the files that are loaded, because the next command will leave them out. Returns

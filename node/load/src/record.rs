@@ -4,11 +4,12 @@
 //! every second and removed when all is loaded. It is a hint, never needed for correctness: blank
 //! nodes keep their labels when a file is loaded again, so that facts that are sent twice are
 //! stored once. Before a record is used, two checks protect from skipping facts that are missing:
-//! the database still has the version that the facts are in, and one of them; and the file still
-//! begins with the same facts.
+//! the log still has the load's newest transaction, and the database one of its facts; and the file
+//! still begins with the same facts.
 
 use beam_client::{Client, ClientError};
-use beam_client_core::LoadId;
+use beam_client_core::internal::ProofCalls;
+use beam_client_core::{LoadId, Proof};
 use beam_rdf::batch::FactPosition;
 use beam_rdf::write::text;
 use beam_wire::env::files::{self, Writers};
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::{self};
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// How far a load is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +37,8 @@ pub struct Record {
     pub file_number: Option<u64>,
     /// The epoch and index of a version that includes all facts.
     pub version: Option<(u64, u64)>,
+    /// The proof of their transactions. The records of 0.3.0 have none.
+    pub proof: Option<Proof>,
     /// A query for one of them.
     pub ask: Option<String>,
     /// The name of the load in the history, which the rest of it gets, too.
@@ -53,10 +56,26 @@ impl Record {
     /// Notes that the first files are loaded completely. `known` has some of them from the call
     /// before, and gets the others.
     pub fn complete(&mut self, files: &[PathBuf], known: &mut FilesHash) -> io::Result<()> {
-        let (version, ask) = (self.version, self.ask.take());
-        let (files, files_hash) = (files.len(), known.extend_to(files)?);
-        *self = Record { files, files_hash, version, ask, load: self.load, ..Record::default() };
+        self.files_hash = known.extend_to(files)?;
+        self.files = files.len();
+        self.restart_file();
         Ok(())
+    }
+
+    /// Notes that nothing of the next file is loaded.
+    pub fn restart_file(&mut self) {
+        self.facts = 0;
+        self.facts_hash.clear();
+        self.file_number = None;
+    }
+
+    /// The proof of all that is loaded; none if nothing is.
+    pub fn proof(&self) -> Option<Proof> {
+        self.proof.clone().or(self.version().map(Proof::of))
+    }
+
+    fn version(&self) -> Option<Version> {
+        self.version.map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
     }
 
     /// Whether the files that were loaded completely are still the first of these, and unchanged.
@@ -69,15 +88,21 @@ impl Record {
         })
     }
 
-    /// Whether the database still has what was loaded. It has not after a recovery that lost it, or
-    /// if this is another database.
+    /// Whether the database still has what was loaded. It has not after a recovery that lost it, on
+    /// disks that were put back, or if this is another database.
     ///
     /// # Errors
     /// If the cluster can't answer.
     pub async fn is_in(&self, client: &Client) -> Result<bool, ClientError> {
-        let (Some((epoch, index)), Some(ask)) = (self.version, &self.ask) else { return Ok(false) };
-        let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        match client.query_all(&own_statement(ask), Position::AtLeast(version)).await {
+        let (Some(version), Some(proof), Some(ask)) = (self.version(), self.proof(), &self.ask)
+        else {
+            return Ok(false);
+        };
+        let asking = async {
+            client.confirm(proof, Duration::ZERO).await?;
+            client.query_all(&own_statement(ask), Position::AtLeast(version)).await
+        };
+        match asking.await {
             Ok(answer) => Ok(answer.shape == Shape::Boolean(true)),
             Err(error) if matches!(error.code(), Some(Code::Ahead | Code::WrongEpoch)) => Ok(false),
             Err(error) => Err(error),

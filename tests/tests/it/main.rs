@@ -29,6 +29,7 @@ mod open;
 mod overload;
 mod past;
 mod patches;
+mod put_back;
 mod queries;
 mod recovery;
 mod refusals;

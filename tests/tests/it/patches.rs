@@ -23,7 +23,7 @@ impl Observer for Silent {
     fn note(&self, _: &str) {}
 }
 
-async fn follow(env: &Env, client: &Client, file: &Path, at_end: AtEnd) -> Result<()> {
+pub async fn follow(env: &Env, client: &Client, file: &Path, at_end: AtEnd) -> Result<()> {
     let destination =
         Nodes { client: client.clone(), timeout: PATIENCE, observer: Arc::new(Silent) };
     let source = Source::Files(Files { path: file.into(), at_end });

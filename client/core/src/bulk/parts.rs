@@ -1,7 +1,7 @@
 //! The parts of a large transaction: they are sent ahead, kept while the transaction lives, and
 //! released if it is given up.
 
-use crate::client::Client;
+use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::load::{BATCH_PAUSE, PATIENCE, is_temporary};
 use beam_wire::command::{Command, PartBuilder, Release};
@@ -11,8 +11,10 @@ use beam_wire::{LogIndex, TransactionId};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Parts that wait for the log: 4 MB.
@@ -37,10 +39,37 @@ pub(super) struct Parts {
 struct Lease {
     client: Client,
     id: TransactionId,
-    /// The entry of the newest part.
-    last: Arc<AtomicU64>,
+    entries: Arc<Mutex<Entries>>,
     may_commit: AtomicBool,
     _renewing: Task,
+}
+
+/// The entries that a transaction has appended.
+///
+/// A commit names its parts by their indexes, and views reject it if one of them holds no part of
+/// it. But a log that has gone back may give the index of a lost part to a later one.
+#[derive(Default)]
+struct Entries {
+    /// The hashes of their bodies. Equal bodies may rightly share an index.
+    hashes: BTreeMap<LogIndex, u64>,
+    /// An index that was given to two different bodies.
+    reused: Option<LogIndex>,
+}
+
+impl Entries {
+    fn add(&mut self, index: LogIndex, body: &[u8]) {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(body);
+        let hash = hasher.finish();
+        if self.hashes.insert(index, hash).is_some_and(|before| before != hash) {
+            self.reused = Some(index);
+        }
+    }
+
+    /// The index of the newest one.
+    fn last(&self) -> Option<LogIndex> {
+        self.hashes.keys().next_back().copied()
+    }
 }
 
 impl Parts {
@@ -91,7 +120,7 @@ impl Parts {
             self.client.for_part(&part),
             self.id,
             part.into_bodies(),
-            lease.last.clone(),
+            lease.entries.clone(),
         )));
         while self.sending.len() >= PARTS_IN_FLIGHT {
             self.received().await?;
@@ -117,7 +146,12 @@ impl Parts {
         while !self.sending.is_empty() {
             self.received().await?;
         }
-        Ok(self.sent.clone())
+        match self.lease.as_ref().and_then(|lease| lock(&lease.entries).reused) {
+            Some(index) => {
+                Err(self.client.lost(&format!("the part of this transaction at {index}")).await)
+            }
+            None => Ok(self.sent.clone()),
+        }
     }
 }
 
@@ -139,21 +173,22 @@ impl Drop for Parts {
 
 impl Lease {
     fn begin(client: &Client, id: TransactionId) -> Arc<Lease> {
-        let (client, last) = (client.for_background(RELEASE_WITHIN), Arc::default());
+        let (client, entries) = (client.for_background(RELEASE_WITHIN), Arc::default());
         let renewing = client
             .env()
             .tasks()
-            .serve("client.renew", renew(client.clone(), id, Arc::clone(&last)));
-        Arc::new(Lease { client, id, last, may_commit: false.into(), _renewing: renewing })
+            .serve("client.renew", renew(client.clone(), id, Arc::clone(&entries)));
+        Arc::new(Lease { client, id, entries, may_commit: false.into(), _renewing: renewing })
     }
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        let (client, id, up_to) = (self.client.clone(), self.id, LogIndex(self.last.load(Relaxed)));
-        if self.may_commit.load(Relaxed) || up_to == LogIndex(0) {
+        let Some(up_to) = lock(&self.entries).last() else { return };
+        if self.may_commit.load(Relaxed) {
             return;
         }
+        let (client, id) = (self.client.clone(), self.id);
         let releasing = async move {
             // Api nodes release the parts some minutes later if this fails.
             let _released =
@@ -164,18 +199,18 @@ impl Drop for Lease {
 }
 
 /// Appends an empty part whenever there was no other for a while.
-async fn renew(client: Client, id: TransactionId, last: Arc<AtomicU64>) {
+async fn renew(client: Client, id: TransactionId, entries: Arc<Mutex<Entries>>) {
     loop {
-        let before = last.load(Relaxed);
+        let before = lock(&entries).last();
         client.env().sleep(RENEW_EVERY).await;
-        if last.load(Relaxed) > before {
+        if lock(&entries).last() > before {
             continue;
         }
         let empty = Command::Part(PartBuilder::new().build(id)).encode();
         // Several attempts fit into the time after which a transaction counts as abandoned. Its
         // commit would then say so.
-        if let Ok(reply) = client.for_one_call().append(id, empty, false).await {
-            last.fetch_max(reply.version.index.0, Relaxed);
+        if let Ok(reply) = client.for_one_call().append(id, empty.clone(), false).await {
+            lock(&entries).add(reply.version.index, &empty);
         }
     }
 }
@@ -186,7 +221,7 @@ async fn append(
     client: Client,
     id: TransactionId,
     bodies: Vec<Bytes>,
-    last: Arc<AtomicU64>,
+    entries: Arc<Mutex<Entries>>,
 ) -> Result<Vec<LogIndex>, ClientError> {
     let (deadline, mut appended) = (client.deadline_after(PATIENCE), Vec::new());
     for body in bodies {
@@ -200,7 +235,7 @@ async fn append(
                 reply => break reply?.version,
             }
         };
-        last.fetch_max(version.index.0, Relaxed);
+        lock(&entries).add(version.index, &body);
         appended.push(version.index);
     }
     Ok(appended)

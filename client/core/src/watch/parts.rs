@@ -4,6 +4,7 @@
 use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
+use crate::proof::ProofCalls;
 use crate::reach::Changes;
 use beam_wire::env::Env;
 use beam_wire::internal::CallerInternals;

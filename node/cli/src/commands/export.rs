@@ -1,7 +1,6 @@
 //! `beam export`: writes a database, or one graph, as an RDF file or as a directory of Parquet
 //! files.
 
-use beam_client_core::internal::CatalogCalls;
 mod target;
 
 use super::backup::bucket::BucketArgs;
@@ -20,7 +19,8 @@ use beam_backup::continuous::drill::Scratch;
 use beam_backup::continuous::extract::{Extract, extract};
 use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::export::{ExportError, export_to_all};
-use beam_client::{Client, DEFAULT_GRAPH, Settings, UNION_GRAPH, When};
+use beam_client::{Client, DEFAULT_GRAPH, Place, Settings, UNION_GRAPH, When};
+use beam_client_core::internal::{CatalogCalls, ProofCalls};
 use beam_fanout::Fanout;
 use beam_fanout::snapshot::{Progress, Wanted};
 use beam_load::plural::count;
@@ -151,7 +151,8 @@ pub fn run(args: Args) -> Result<()> {
         if !args.data.is_empty() || args.from.is_some() {
             return export_stopped(&args, format, target, &name, new_bar()).await;
         }
-        let Asked { at, catalog, settings, graph } = ask_cluster(&args).await?;
+        let Asked { client, place, catalog, settings, graph } = ask_cluster(&args).await?;
+        let at = place.version;
         let graphs = pattern_of(graph.as_ref());
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let writers = target.writers(at, settings.prefixes, cores);
@@ -161,6 +162,11 @@ pub fn run(args: Args) -> Result<()> {
         let of_database = views_of(&env, views.clone(), &catalog, &args.database.name(), at)?;
         let bar = new_bar();
         let (began, shown) = (env.now(), bar.clone());
+        let explain = |error| match error {
+            ExportError::Read(error) => error.into(),
+            ExportError::Write(QuadsError::Output(error)) => written(error),
+            ExportError::Write(error) => error.into(),
+        };
         let exporting = async {
             let wanted = Wanted { at, graphs, idle: args.connection.limit() };
             // Views count the facts of all databases together.
@@ -168,14 +174,24 @@ pub fn run(args: Args) -> Result<()> {
             let report = move |Progress { read, all }| {
                 show(&shown, Progress { read, all: all.filter(|_| is_alone) })
             };
-            let (writers, facts) =
-                export_to_all(&env, of_database, wanted, writers, report).await?;
-            env.blocking(move || target.finish(writers)).await.map_err(ExportError::Write)?;
-            Ok(facts)
+            let exported = export_to_all(&env, of_database, wanted, writers, report).await;
+            // The views may have sent pages of two states with the same version. That also explains
+            // a term that they lack.
+            let is_complete = exported.is_ok();
+            if let Err(error) = client.prove_place(place).await
+                && (is_complete || error.code() == Some(Code::WrongEpoch))
+            {
+                let what = format!("cannot confirm that the log still has version {at}");
+                return Err(anyhow::Error::new(error).context(what));
+            }
+            let (writers, facts) = exported.map_err(explain)?;
+            let finished = env.blocking(move || target.finish(writers)).await;
+            finished.map_err(|error| explain(ExportError::Write(error)))?;
+            anyhow::Ok(facts)
         };
         let ended = tokio::select! { biased;
             ended = exporting => ended,
-            error = denied(&views) => Err(ExportError::Read(error)),
+            error = denied(&views) => Err(error.into()),
             // Without a file, nothing has to be removed.
             signal = stop_signal(), if !to_stdout => {
                 signal?;
@@ -183,11 +199,8 @@ pub fn run(args: Args) -> Result<()> {
             }
         };
         bar.finish_and_clear();
-        let facts = ended.map_err(|error| match error {
-            ExportError::Read(error) => error.into(),
-            ExportError::Write(QuadsError::Output(error)) => written(error),
-            ExportError::Write(error) => error.into(),
-        })?;
+        client.close().await;
+        let facts = ended?;
         report(&args, graph.as_ref(), &name, facts, at, env.now() - began);
         Ok(())
     })
@@ -349,8 +362,9 @@ fn interrupted(name: &str) -> anyhow::Error {
 
 /// What an api node says about an export.
 struct Asked {
-    /// The version to export.
-    at: Version,
+    client: Client,
+    /// The place of the version to export.
+    place: Place,
     catalog: Catalog,
     settings: Settings,
     /// The graph that the arguments name.
@@ -362,6 +376,7 @@ async fn ask_cluster(args: &Args) -> Result<Asked> {
     let client = client.database(args.database.name().as_str());
     let position = position_of(args.at.parse().context("--at")?, &client).await?;
     let version = client.query_all("ASK {}", position).await?.version;
+    let place = client.prove_place(Place::of(version)).await?;
     let settings = client.settings(Position::Exact(version)).await?;
     let graph = match args.graph() {
         Some(graph) => {
@@ -373,8 +388,7 @@ async fn ask_cluster(args: &Args) -> Result<Asked> {
         crate::output::shapes::warn_if_not_exported(&client, Position::Exact(version)).await?;
     }
     let catalog = catalog_at(&client, version).await?;
-    client.close().await;
-    Ok(Asked { at: version, catalog, settings, graph })
+    Ok(Asked { client, place, catalog, settings, graph })
 }
 
 /// Returns when a view refuses this client: an export would wait for views that it never sees.

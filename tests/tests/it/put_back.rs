@@ -1,0 +1,266 @@
+//! The disk of the log is put back to an earlier state under a running job. The epoch stays the
+//! same, and other writers may soon bring the log to the same indexes again.
+
+use crate::patches::follow;
+use anyhow::{Context, Result, bail, ensure};
+use beam_client::{Builder, Client, ClientError, LoadError, Position, Term, Version};
+use beam_disk::sim::{Loss, SimDisk};
+use beam_load::patch::AtEnd;
+use beam_testbed::{name, partition};
+use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_wire::env::Env;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::topology::Topology;
+use beam_wire::{ClientRole, Role};
+use futures::channel::mpsc::{self, UnboundedSender};
+use futures::{FutureExt, TryStreamExt};
+use std::ops::Range;
+use std::pin::pin;
+use std::time::Duration;
+
+const PATIENCE: Duration = seconds(600);
+const CHECKPOINT: u64 = 10;
+/// The node with the log and the view.
+const NODE: &str = "log-va";
+
+/// What other clients do to the log after it was put back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Growth {
+    None,
+    PastLostEntries,
+    UntilTruncated,
+}
+
+struct Site {
+    cluster: SimCluster,
+    env: Env,
+    /// The client of the job.
+    client: Client,
+    stranger: Client,
+}
+
+fn story(test: impl AsyncFnOnce(&mut Site) -> Result<()> + Send + 'static) {
+    let two_nodes = |topology: &mut Topology| {
+        topology.verdicts.slots_log2 = 12;
+        topology.view.checkpoint = Some(CHECKPOINT);
+        topology.nodes.retain(|node| [NODE, "api-va"].contains(&node.name.as_str()));
+        topology.datacenters.truncate(1);
+        topology.links.clear();
+        topology.nodes[0].roles = [Role::Log, Role::View].into();
+        topology.nodes[0].serves = partition(1, 1);
+    };
+    with_large_stack(move || {
+        SimWorld::run(1, |world| async move {
+            let mut cluster = SimCluster::start(world, 0.0, two_nodes).await?;
+            let (home, all) = (name("va"), [name("va")]);
+            let client = cluster.client_within(&home, &all, ClientRole::Writer, PATIENCE).await?;
+            let stranger = cluster.client_within(&home, &all, ClientRole::Admin, PATIENCE).await?;
+            let mut site = Site { env: cluster.env(), cluster, client, stranger };
+            site.write(1).await?;
+            test(&mut site).await
+        })
+    });
+}
+
+fn fact(predicate: &str, number: u64) -> [Term; 3] {
+    [format!("urn:s:{number}"), format!("urn:{predicate}"), "urn:o".into()].map(Term::Iri)
+}
+
+fn batch(predicate: &str, number: u64) -> Result<Builder, ClientError> {
+    let mut facts = Builder::new();
+    facts.insert(fact(predicate, number), None)?;
+    Ok(facts)
+}
+
+/// Gives a load the batches with these numbers.
+fn send(input: &UnboundedSender<Result<Builder, ClientError>>, numbers: Range<u64>) -> Result<()> {
+    for number in numbers {
+        input.unbounded_send(batch("job", number))?;
+    }
+    Ok(())
+}
+
+impl Site {
+    /// Writes some transactions that do not belong to the job, and returns the latest version.
+    async fn write(&self, count: u64) -> Result<Version> {
+        for _ in 0..count {
+            self.stranger.write(batch("other", self.env.random_u64())?).await?;
+        }
+        Ok(self.stranger.query_all("ASK {}", Position::Latest).await?.version)
+    }
+
+    async fn facts_of_job(&self) -> Result<usize> {
+        let found = self.stranger.query_all("SELECT ?s { ?s <urn:job> ?o }", Position::Latest);
+        Ok(found.await?.rows.len())
+    }
+
+    fn snapshot(&self) -> Result<SimDisk> {
+        Ok(self.cluster.disk(&name(NODE)).context("it has a log")?.copy())
+    }
+
+    async fn put_back(&mut self, snapshot: SimDisk, growth: Growth) -> Result<()> {
+        let (node, before) = (name(NODE), self.write(0).await?);
+        self.cluster.kill_node(&node, Loss::Unsynced).await;
+        self.cluster.set_disk(&node, snapshot);
+        self.cluster.wipe_view(&node)?;
+        self.cluster.start_node(&node).await?;
+        self.env.sleep(seconds(10)).await;
+
+        if growth != Growth::None {
+            let after = self.write(before.index.0 + 2 * CHECKPOINT).await?;
+            ensure!(after.epoch == before.epoch);
+        }
+        if growth == Growth::UntilTruncated {
+            self.cluster.truncate_log(&self.stranger, CHECKPOINT, PATIENCE).await?;
+        }
+        Ok(())
+    }
+
+    /// Lets a job work for some seconds, in which it must not end. It stands still afterwards.
+    async fn run(&self, job: impl Future) -> Result<()> {
+        ensure!(self.env.timeout(seconds(2), job).await.is_err(), "the job has ended");
+        Ok(())
+    }
+}
+
+fn is_loss<T, E>(loaded: &Result<T, LoadError<E>>) -> bool {
+    matches!(loaded, Err(LoadError::Write { error, .. })
+        if matches!(**error, ClientError::EpochChanged { .. }))
+}
+
+#[test]
+fn a_load_fails_whether_it_has_more_to_send_or_not() {
+    for (growth, further) in [
+        (Growth::None, 0),
+        (Growth::None, 1),
+        (Growth::PastLostEntries, 0),
+        (Growth::PastLostEntries, 1),
+        (Growth::UntilTruncated, 1),
+    ] {
+        story(async move |site| {
+            let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+            let mut load = pin!(client.load(batches, 4, |_| {}));
+            send(&input, 0..1)?;
+            site.run(&mut load).await?;
+            let snapshot = site.snapshot()?;
+            send(&input, 1..6)?;
+            site.run(&mut load).await?;
+
+            site.put_back(snapshot, growth).await?;
+            send(&input, 6..6 + further)?;
+            drop(input);
+            let loaded = load.await;
+            ensure!(is_loss(&loaded), "{growth:?}, {further} further: {loaded:?}");
+            Ok(())
+        });
+    }
+}
+
+/// The log completes the place of the lost transaction with a stranger's entry.
+#[test]
+fn a_load_fails_if_a_transaction_is_lost_before_its_place_is_known() {
+    story(async |site| {
+        let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+        let mut load = pin!(client.load(batches, 4, |_| {}));
+        send(&input, 0..1)?;
+        site.run(&mut load).await?;
+        let snapshot = site.snapshot()?;
+        send(&input, 1..2)?;
+        ensure!(load.as_mut().now_or_never().is_none());
+        site.env.sleep(seconds(1)).await;
+        ensure!(site.facts_of_job().await? == 2);
+
+        site.put_back(snapshot, Growth::PastLostEntries).await?;
+        drop(input);
+        let loaded = load.await;
+        ensure!(is_loss(&loaded), "{loaded:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_load_goes_on_if_the_earlier_state_has_all_its_transactions() {
+    for growth in [Growth::None, Growth::UntilTruncated] {
+        story(async move |site| {
+            let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+            let mut load = pin!(client.load(batches, 4, |_| {}));
+            send(&input, 0..3)?;
+            site.run(&mut load).await?;
+            let snapshot = site.snapshot()?;
+            site.write(5).await?;
+
+            site.put_back(snapshot, growth).await?;
+            send(&input, 3..4)?;
+            drop(input);
+            ensure!(load.await?.facts == 4 && site.facts_of_job().await? == 4);
+            Ok(())
+        });
+    }
+}
+
+/// Uploads, copies and patches are such transactions. The commit would name each index twice, and
+/// find a part of its own there.
+#[test]
+fn a_large_transaction_fails_if_later_parts_get_the_indexes_of_lost_ones() {
+    story(async |site| {
+        let snapshot = site.snapshot()?;
+        let before_parts = site.write(10).await?;
+        let mut bulk = site.client.bulk().await?;
+        // With so many on their way, a transaction waits, and sends them all.
+        for number in 0..4 {
+            bulk.insert(fact("job", number), None).await?;
+            bulk.flush().await?;
+        }
+        site.env.sleep(seconds(1)).await;
+
+        site.put_back(snapshot, Growth::None).await?;
+        let missing = before_parts.index.0 - site.write(0).await?.index.0;
+        ensure!(site.write(missing).await? == before_parts);
+        for number in 4..8 {
+            bulk.insert(fact("job", number), None).await?;
+            bulk.flush().await?;
+        }
+        let committed = bulk.commit().await;
+        ensure!(matches!(committed, Err(ClientError::EpochChanged { .. })), "{committed:?}");
+        ensure!(site.facts_of_job().await? == 0);
+        Ok(())
+    });
+}
+
+#[test]
+fn the_source_of_a_copy_fails_if_its_version_has_become_another() {
+    story(async |site| {
+        let snapshot = site.snapshot()?;
+        let facts = site.client.facts(site.write(5).await?).await?;
+        site.put_back(snapshot, Growth::PastLostEntries).await?;
+        match facts.try_collect::<Vec<_>>().await {
+            Err(ClientError::EpochChanged { .. }) => Ok(()),
+            other => bail!("{other:?}"),
+        }
+    });
+}
+
+#[test]
+fn a_follower_applies_lost_patches_again() {
+    story(async |site| {
+        let directory = tempfile::tempdir()?;
+        let file = directory.path().join("job.rdfp");
+        let patch = |number| format!("TX .\nA <urn:s:{number}> <urn:job> <urn:o> .\nTC .\n");
+        let grow_to = |count| std::fs::write(&file, String::from_iter((0..count).map(patch)));
+        let (env, client) = (site.env.clone(), site.client.clone());
+        let mut follower = pin!(follow(&env, &client, &file, AtEnd::Wait));
+        grow_to(1)?;
+        site.run(&mut follower).await?;
+        let snapshot = site.snapshot()?;
+        grow_to(2)?;
+        site.run(&mut follower).await?;
+        ensure!(site.facts_of_job().await? == 2);
+
+        site.put_back(snapshot, Growth::PastLostEntries).await?;
+        ensure!(site.facts_of_job().await? == 1);
+        grow_to(3)?;
+        site.run(&mut follower).await?;
+        ensure!(site.facts_of_job().await? == 3);
+        Ok(())
+    });
+}
