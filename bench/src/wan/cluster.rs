@@ -4,7 +4,7 @@
 use super::operation::Site;
 use super::profile::Profile;
 use anyhow::{Result, bail};
-use beam_control::health::{Reports, diagnose};
+use beam_control::health::diagnose;
 use beam_server::local::checks::leader_datacenter;
 use beam_server::local::wan::Wan;
 use beam_server::local::{Local, LocalOptions};
@@ -188,22 +188,9 @@ impl Cluster {
     }
 
     async fn is_healthy(&self, site: &Site) -> Result<()> {
-        let (status, (node, load)) =
-            tokio::try_join!(site.client.status(), site.client.api_load())?;
-        let reports = Reports {
-            past: None,
-            backups: Ok(&[]),
-            status: &status,
-            load: Some((&node, &load)),
-            checks: None,
-            log: &[],
-            vitals: &[],
-            repairs: &Default::default(),
-            expiring: &[],
-            configs: &[],
-            quarantined: &[],
-            topology: &self.topology,
-        };
+        let gathered = beam_control::health::gather(&site.client).await?;
+        let reports = gathered.reports(&self.topology);
+        let status = reports.status;
         if let Some(finding) = diagnose(&reports).findings.first() {
             bail!("{finding}");
         }

@@ -2,14 +2,7 @@
 
 use beam_certs::Validity;
 use beam_wire::Name;
-use beam_wire::env::Env;
-use beam_wire::internal::DirectoryInternals;
-use beam_wire::quic::{Directory, Lane, Peers};
-use futures::future::join_all;
 use std::time::Duration;
-
-/// How long a node may take to connect. Others report it if it does not respond.
-pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node whose certificate expires before long.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,20 +27,4 @@ impl Expiring {
             .is_overdue(now)
             .then(|| Expiring { node: node.clone(), days: validity.days_left(now) })
     }
-}
-
-/// Connects to every node that DNS names, and looks at its certificate. That needs no permission.
-/// `peers` must be new: an existing connection shows the certificate that the node had when it was
-/// opened.
-pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expiring> {
-    let looking = directory.all_nodes().into_iter().map(|node| async move {
-        let peer = env
-            .timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls))
-            .await
-            .ok()?
-            .ok()?;
-        let Validity { not_before, not_after } = Validity::of_peer(&peer);
-        Expiring::of(&node.node, not_before, not_after, env.unix_time())
-    });
-    join_all(looking).await.into_iter().flatten().collect()
 }

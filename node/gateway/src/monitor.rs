@@ -7,26 +7,19 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::tls::Tls;
-use beam_client::{
-    ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect,
-};
-use beam_client_core::BackupDetails;
-use beam_client_core::internal::BackupCalls;
+use beam_client::Client;
 use beam_client_core::internal::StatusCalls;
-use beam_control::expiry::Expiring;
-use beam_control::health::{Health, Reports, diagnose};
+use beam_control::health::{Gathered, Health, Reports, diagnose, gather};
 use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::metrics::Failure;
 use beam_control::telemetry::prometheus::{Exposition, MEDIA_TYPE};
 use beam_control::telemetry::{activity, metrics, stderr};
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
-use beam_wire::message::config::ConfigReport;
 use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
-use beam_wire::message::repairs::Repairs;
 use beam_wire::message::vitals::Vitals;
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{Name, Position};
+use beam_wire::{Complaint, Position};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -45,27 +38,14 @@ const DATABASES_WITHIN: Duration = Duration::from_secs(2);
 /// The metric that counts the facts of all databases.
 const FACTS_METRIC: &str = "beam_view_facts";
 
-/// What api nodes report for the findings.
-type Status = (
-    ApiStatusReply,
-    (Name, ApiLoadReply),
-    Option<ApiHealthReply>,
-    Vec<Suspect>,
-    Option<Past>,
-    Backups,
-);
-type Backups = Result<Vec<BackupDetails>, ClientError>;
-
 /// See the top of this file.
 pub struct Monitor {
     client: Client,
     metrics_client: Client,
     /// The topology at the start.
     pub topology: Arc<Topology>,
-    status: Latest<Status>,
-    configs: Latest<Vec<ConfigReport>>,
+    status: Latest<Gathered>,
     vitals: Latest<Vec<Vitals>>,
-    repairs: Latest<Repairs>,
     has_only_default: Latest<bool>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
@@ -111,9 +91,7 @@ impl Monitor {
             topology: Arc::new(topology),
             status,
             metrics,
-            configs: Latest::default(),
             vitals: Latest::default(),
-            repairs: Latest::default(),
             has_only_default: Latest::default(),
             responses: Mutex::default(),
             errors: Arc::default(),
@@ -224,7 +202,7 @@ impl Monitor {
         let stopped = |node: &Node| NodeStatus {
             node: node.name.clone(),
             datacenter: node.datacenter.clone(),
-            status: Err("stopped".into()),
+            status: Err(Complaint::plain("stopped")),
         };
         let nodes: Vec<_> = self.topology.nodes.iter().map(stopped).collect();
         activity::document(&self.topology, &nodes, self.client.env().unix_time())
@@ -244,74 +222,15 @@ impl Monitor {
         caller: &Caller,
         then: impl FnOnce(&Reports<'_>, Health) -> T,
     ) -> Result<T, Problem> {
-        let quarantined = async {
-            match self.client.quarantined().await {
-                Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-                found => found,
-            }
-        };
-        let checks = async {
-            match self.client.health().await {
-                Err(ClientError::NodeTooOld { .. }) => Ok(None),
-                found => found.map(Some),
-            }
-        };
-        // The findings say why it is unknown.
-        let past = async { Ok(self.client.past().await.ok()) };
-        let backups = async { Ok(self.client.backup_details().await) };
-        let asking = async {
-            Ok(futures::try_join!(
-                self.client.status(),
-                self.client.api_load(),
-                checks,
-                quarantined,
-                past,
-                backups
-            )?)
-        };
-        let configs =
-            self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
-        // If no log node tells of repairs, the findings say why.
-        let repairs = self
-            .repairs
-            .get(self.client.env(), async { Ok(self.client.repairs().await.unwrap_or_default()) });
-        let (status, metrics, configs, vitals, repairs) = futures::join!(
-            self.status.get(self.client.env(), asking),
-            self.metrics(),
-            configs,
-            self.vitals(),
-            repairs
-        );
-        let (status, (node, load), checks, quarantined, past, backups) = &*status?;
-        // Api nodes of earlier releases have no metrics. Findings about disks and certificates are
-        // missing then.
-        let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
-        let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
-        let log: Vec<_> = nodes.clone().filter_map(|(_, report)| report.log.clone()).collect();
-        let now = self.client.env().unix_time();
-        let expiring: Vec<_> = nodes
-            .filter_map(|(node, report)| {
-                Expiring::of(node, report.not_before, report.not_after, now)
-            })
-            .collect();
-        let mut quarantined = quarantined.clone();
+        let gathering = async { Ok(gather(&self.client).await?) };
+        let gathered = self.status.get(self.client.env(), gathering).await?;
+        let topology = self.current_topology();
+        let reports = gathered.reports(&topology);
+        let mut quarantined = reports.quarantined.to_vec();
         if !caller.has(Right::Operate) {
             quarantined.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
         }
-        let reports = Reports {
-            past: *past,
-            backups: backups.as_deref().map_err(|error| error as _),
-            status,
-            load: Some((node, load)),
-            checks: checks.as_ref(),
-            log: &log,
-            expiring: &expiring,
-            configs: &configs?,
-            vitals: &vitals?,
-            repairs: &*repairs?,
-            quarantined: &quarantined,
-            topology: &self.current_topology(),
-        };
+        let reports = Reports { quarantined: &quarantined, ..reports };
         Ok(then(&reports, diagnose(&reports)))
     }
 }

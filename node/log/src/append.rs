@@ -21,7 +21,7 @@ use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
 use super::time::Clocks;
 use crate::consensus::demand::Requests;
-use crate::consensus::full_disks::FullDisks;
+use crate::consensus::voter_reports::VoterReports;
 use crate::consensus::group::{Group, Leader, names};
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
@@ -61,7 +61,7 @@ pub(super) struct Appends {
     pub backups: Arc<KnownBackups>,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
-    pub full_disks: Arc<FullDisks>,
+    pub voter_reports: Arc<VoterReports>,
     pub queue: Arc<Queue>,
     pub clocks: Arc<Clocks>,
     pub requests: Arc<Requests>,
@@ -151,7 +151,7 @@ pub(super) async fn append(
 
 /// Passes queued proposals to the leader, for as long as the node runs.
 pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
-    let Appends { group, readiness, transfers, full_disks, .. } = &appends;
+    let Appends { group, readiness, transfers, voter_reports, .. } = &appends;
     let queue = appends.line();
     let mut changes = transfers.changes();
     loop {
@@ -164,7 +164,7 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
             Leader::ThisNode if appends.has_just_lost_majority() => {
                 group.env.sleep(REFUSED_PAUSE).await
             }
-            Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking()
+            Leader::ThisNode if readiness.bootstrap.is_initialized() => match voter_reports.blocking()
             {
                 None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
                 None => appends.propose().await?,

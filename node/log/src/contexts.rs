@@ -18,7 +18,8 @@ use super::truncate::Truncation;
 use crate::consensus::bootstrap::Bootstrapper;
 use crate::consensus::commits::Commits;
 use crate::consensus::demand::{Demands, Requests};
-use crate::consensus::full_disks::FullDisks;
+use crate::consensus::voter_reports::VoterReports;
+use crate::status::Leaving;
 use crate::consensus::group::Group;
 use crate::consensus::heartbeat::Keepalives;
 use crate::consensus::leader_placement::LeaderPlacement;
@@ -59,12 +60,13 @@ pub(super) struct Log {
     pub succession: Arc<Succession>,
     pub outage: Arc<Outage>,
     pub local_reads: LocalReads,
-    pub full_disks: Arc<FullDisks>,
+    pub voter_reports: Arc<VoterReports>,
     pub queue: Arc<Queue>,
     pub backlog: Arc<Backlog>,
     /// Whether this node is in contact with the majority.
     pub in_contact: WatchSender<bool>,
     pub timer_warnings: Arc<TimerWarnings>,
+    pub leaving: Arc<Leaving>,
     pub clocks: Arc<Clocks>,
     pub disk: Arc<dyn Disk>,
     /// Why the node must restart, once it must. Only the node itself waits for it.
@@ -111,7 +113,7 @@ impl Log {
             store: self.readiness.store.clone(),
             leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
-            full_disks: self.full_disks.clone(),
+            voter_reports: self.voter_reports.clone(),
             superseded: self.readiness.superseded.clone(),
             demands: self.demands.clone(),
             remote: self.remote.clone(),
@@ -141,7 +143,11 @@ impl Log {
     }
 
     pub fn changes(&self) -> Changes {
-        Changes { forwarder: self.forwarder(), transfers: self.transfers.clone() }
+        Changes {
+            forwarder: self.forwarder(),
+            transfers: self.transfers.clone(),
+            status: self.status(),
+        }
     }
 
     pub fn rejoin(&self) -> Rejoin {
@@ -153,6 +159,7 @@ impl Log {
             disk: self.disk.clone(),
             restart: self.restart.clone(),
             remote: self.remote.clone(),
+            leaving: self.leaving.clone(),
         }
     }
 
@@ -196,6 +203,7 @@ impl Log {
             network: self.network.clone(),
             readiness: self.readiness.clone(),
             timer_warnings: self.timer_warnings.clone(),
+            leaving: self.leaving.clone(),
             clocks: self.clocks.clone(),
             outage: self.outage.clone(),
             member: self.local_reads.member.clone(),
@@ -233,7 +241,7 @@ impl Log {
             readiness: self.readiness.clone(),
             leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
-            full_disks: self.full_disks.clone(),
+            voter_reports: self.voter_reports.clone(),
             queue: self.queue.clone(),
             clocks: self.clocks.clone(),
             requests: self.requests.clone(),

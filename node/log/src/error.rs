@@ -64,7 +64,7 @@ impl From<LogCallError> for CallError {
             }
             LogCallError::Stopped { .. } => (Code::Unavailable, Retry::Elsewhere),
         };
-        CallError { code, message: e.to_string(), retry }
+        CallError::new(code, retry, e.to_string())
     }
 }
 

@@ -9,6 +9,7 @@ use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::Name;
 use beam_wire::message::Call;
 use beam_wire::message::log::{LogChange, LogDiscard, LogTail};
+use beam_wire::message::request::TailRequest;
 use beam_wire::quic::Lane;
 use std::future::Future;
 use std::time::Duration;
@@ -35,6 +36,16 @@ impl ForLeader for LogTail {
 
     fn forward(&self) -> Self {
         Self { forwarded: true, ..self.clone() }
+    }
+}
+
+impl ForLeader for TailRequest {
+    fn is_forwarded(&self) -> bool {
+        self.tail.is_forwarded()
+    }
+
+    fn forward(&self) -> Self {
+        Self { tail: self.tail.forward(), ..self.clone() }
     }
 }
 

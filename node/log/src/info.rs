@@ -12,17 +12,16 @@ pub(super) fn info(group: &Group, store: &LogStore) -> LogInfoReply {
     let membership = metrics.membership_config.membership();
     let state = store.state();
     let voters: Vec<u64> = membership.voter_ids().collect();
-    let members = membership.nodes().map(|(id, node)| Member {
-        node: node.node.clone(),
-        datacenter: node.datacenter.clone(),
-        raft_id: *id,
-        voter: voters.contains(id),
-        matched: metrics
-            .replication
-            .as_ref()
-            .and_then(|r| r.get(id))
-            .and_then(|m| m.as_ref())
-            .map(|m| LogIndex(m.index)),
+    let members = membership.nodes().map(|(id, node)| {
+        let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
+        Member {
+            node: node.node.clone(),
+            datacenter: node.datacenter.clone(),
+            raft_id: *id,
+            voter: voters.contains(id),
+            matched: matched.map(|matched| LogIndex(matched.index)),
+            lag: matched.map(|matched| store.lag(matched.index)),
+        }
     });
     LogInfoReply {
         node: group.options.node.clone(),

@@ -16,13 +16,13 @@
 //!   reaches openraft ([`envelope`](consensus::envelope));
 //! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
 //! - a disk that fails, hangs or is damaged takes this role out of service, and not its process
-//!   ([`outage`]);
+//!   ([`outage`]), but damage among committed entries costs no vote;
 //! - a leader whose entries reach no majority is replaced if another voter has better links
 //!   ([`stall`](consensus::stall));
 //! - a node whose disk has gone back in time stops voting as soon as another node shows that
 //!   ([`witness`](membership::witness));
 //! - a full disk loses nothing: proposals are refused, replication waits
-//!   ([`free_space`](storage::free_space), [`full_disks`](consensus::full_disks)).
+//!   ([`free_space`](storage::free_space), [`voter_reports`](consensus::voter_reports)).
 //!
 //! The log never decodes the body of an entry, and does not know views or api nodes.
 //!
@@ -74,6 +74,7 @@ pub mod types;
 
 pub use backups::fence::expect_backup;
 pub use consensus::options::LogOptions;
+pub use outage::OutOfService;
 pub use start::LogError;
 pub use time::is_setback;
 
@@ -160,6 +161,11 @@ impl LogRole {
         self.log.group.env.scope(self.log.status().get()).await
     }
 
+    /// Says in the status whether this node is about to stop, so that no other relies on it.
+    pub fn set_stopping(&self, is_stopping: bool) {
+        self.log.leaving.to_stop.store(is_stopping, std::sync::atomic::Ordering::SeqCst);
+    }
+
     /// The free space on its disk, if the system reports it.
     pub fn room(&self) -> Option<Room> {
         let space = Some(self.log.readiness.store.space()).filter(|space| space.total_bytes > 0)?;
@@ -172,12 +178,12 @@ impl LogRole {
     }
 
     /// Waits until an error of its disk has taken the role out of service, and its tasks have
-    /// ended. Returns its answer to all calls. Once the role is dropped, a new one may open the
+    /// ended. Once the role is dropped, a new one may open the
     /// log. Damaged files must be [rebuilt](recovery::damage) first.
-    pub async fn failed(&self) -> CallError {
-        let refusal = self.log.outage.until_failed().await;
+    pub async fn failed(&self) -> OutOfService {
+        let failed = self.log.outage.until_failed().await;
         self.log.group.env.tasks().join().await;
-        refusal
+        failed
     }
 
     /// Waits until the node must restart, and returns the reason.

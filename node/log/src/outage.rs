@@ -10,15 +10,15 @@
 //! Meanwhile the role refuses calls, so that its clients use other log nodes, and its status says
 //! why.
 
+use crate::storage::error::Failure;
 use crate::storage::store::LogStore;
 use crate::types::{LogTypes, WatchSender};
 use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::Kind;
-use beam_wire::message::log::DAMAGED_LOG;
+use beam_wire::{Complaint, Problem};
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
-use std::fmt::Display;
 use std::sync::Arc;
 
 /// Whether the role is out of service.
@@ -26,9 +26,18 @@ pub(crate) struct Outage {
     cause: WatchSender<Option<Cause>>,
 }
 
+/// Why a log role has ended, or does not start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutOfService {
+    /// The answer to all calls of the role.
+    pub refusal: CallError,
+    /// The file and its fault, if only a rebuild helps. Otherwise the log can be opened again.
+    pub damage: Option<String>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Cause {
-    Failed(CallError),
+    Failed(OutOfService),
     Hangs,
 }
 
@@ -42,19 +51,19 @@ impl Outage {
     }
 
     /// What the operator must know, if the disk has failed.
-    pub fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<Complaint> {
         match &*self.cause.borrow_watched() {
-            Some(Cause::Failed(error)) => Some(error.message.clone()),
+            Some(Cause::Failed(outage)) => Some(outage.refusal.clone().into()),
             Some(Cause::Hangs) | None => None,
         }
     }
 
     /// Waits until the disk has failed, or is found damaged.
-    pub async fn until_failed(&self) -> CallError {
+    pub async fn until_failed(&self) -> OutOfService {
         let mut causes = self.cause.subscribe();
         loop {
-            if let Some(Cause::Failed(error)) = &*causes.borrow_and_update() {
-                return error.clone();
+            if let Some(Cause::Failed(outage)) = &*causes.borrow_and_update() {
+                return outage.clone();
             }
             causes.changed().await.expect("the sender is in `self`");
         }
@@ -79,12 +88,13 @@ impl Outage {
         loop {
             let cause = causes.borrow_and_update().clone();
             match cause.filter(|_| kind != LogStatus) {
-                Some(Cause::Failed(error)) => return error,
+                Some(Cause::Failed(outage)) => return outage.refusal,
                 Some(Cause::Hangs) if !is_raft => {
                     return CallError::elsewhere(
                         Code::Unavailable,
                         "the disk of this log node hangs",
-                    );
+                    )
+                    .with_problem(Problem::FailingLogDisk);
                 }
                 Some(Cause::Hangs) | None => {}
             }
@@ -102,10 +112,10 @@ pub(super) async fn supervise(
 ) -> Result<(), String> {
     let ended = role.tasks().ended().await;
     let Some(why) = store.failure() else { return Err(format!("{}: {}", ended.name, ended.why)) };
-    let refusal = out_of_service(why);
-    tracing::error!("{}", refusal.message);
+    let failed = out_of_service(why);
+    tracing::error!("{}", failed.refusal);
     outage.cause.send_if_modified(|cause| {
-        *cause = Some(Cause::Failed(refusal));
+        *cause = Some(Cause::Failed(failed));
         true
     });
     role.tasks().kill();
@@ -115,14 +125,16 @@ pub(super) async fn supervise(
 }
 
 /// The answer of a log role whose disk has failed.
-pub(super) fn out_of_service(why: impl Display) -> CallError {
-    let why = why.to_string();
+pub(super) fn out_of_service(Failure { message: why, damage }: Failure) -> OutOfService {
     // Opening the log again cures no damage, whose error has its own remedy.
-    let remedy =
-        if why.contains(DAMAGED_LOG) { "" } else { ". It returns by itself when its disk works" };
+    let (problem, remedy) = match damage {
+        Some(_) => (Problem::DamagedLog, ""),
+        None => (Problem::FailingLogDisk, ". It returns by itself when its disk works"),
+    };
     let message = format!(
         "the log role is out of service: {why}. This node neither votes nor serves the log; its \
          other roles go on{remedy}"
     );
-    CallError::elsewhere(Code::Unavailable, message)
+    let refusal = CallError::elsewhere(Code::Unavailable, message).with_problem(problem);
+    OutOfService { refusal, damage }
 }

@@ -66,6 +66,9 @@ async fn report_contact(log: &Log, call: Handle<LogContact>) -> Result<(), CallE
 
 async fn tail(log: &Log, call: &mut Handle<TailRequest>) -> Reply<TailRequest> {
     let TailRequest { tail, options } = &call.request;
+    if options.appends {
+        return log.tail().commit_blank(&call.request, call.deadline).await;
+    }
     let is_local = options.trusts_clocks && log.group.options.local_reads;
     let proof = if is_local { Proof::Clocks } else { Proof::Quorum };
     if tail.linearizable && !tail.forwarded && proof == Proof::Quorum {

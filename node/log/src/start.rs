@@ -5,7 +5,7 @@ use super::append::{self, backlog::Backlog, queue::Queue};
 use super::backups::{KnownBackups, fence};
 use super::contexts::Log;
 use super::identity::{self, Identity};
-use super::outage::{Outage, out_of_service};
+use super::outage::{OutOfService, Outage, out_of_service};
 use super::readiness::Readiness;
 use super::repairs::KnownRepairs;
 use super::time::read_clocks;
@@ -13,8 +13,8 @@ use crate::consensus::bootstrap::Bootstrap;
 use crate::consensus::commits;
 use crate::consensus::commits::Commits;
 use crate::consensus::demand;
-use crate::consensus::full_disks;
-use crate::consensus::full_disks::FullDisks;
+use crate::consensus::voter_reports;
+use crate::consensus::voter_reports::VoterReports;
 use crate::consensus::group::{Group, names};
 use crate::consensus::leadership::Leadership;
 use crate::consensus::machine::Machine;
@@ -32,12 +32,13 @@ use crate::local_reads::member::Member;
 use crate::membership::removed;
 use crate::membership::removed::Removed;
 use crate::membership::{change, witness};
+use crate::recovery::old_files;
 use crate::recovery::rebuild::rebuild;
 use crate::recovery::startup;
 use crate::recovery::startup::Outcome;
 use crate::recovery::superseded;
 use crate::recovery::superseded::Superseded;
-use crate::storage::error::StoreError;
+use crate::storage::error::{Failure, StoreError};
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::RejoinMarker;
 use crate::storage::store::LogStore;
@@ -47,7 +48,6 @@ use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
 use beam_remote::log::pipeline::Class;
 use beam_wire::env::Env;
-use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::probe;
 use beam_wire::quic::Peers;
@@ -71,6 +71,9 @@ pub enum LogError {
     Options(String),
     #[error("cannot open the log: {0}")]
     Store(StoreError),
+    /// The log has opened, and failed while Raft read it.
+    #[error("cannot open the log: {0}")]
+    Failed(Failure),
     #[error("cannot start Raft: {0}")]
     Raft(String),
     #[error("{node} is not a log node of the topology ({members})")]
@@ -87,10 +90,16 @@ impl From<StoreError> for LogError {
 impl LogError {
     /// What the node answers in place of its log role, if the disk is the cause and the node may
     /// run without the role. Damaged files count only with `despite_damage`.
-    pub fn outage(&self, despite_damage: bool) -> Option<CallError> {
-        let Self::Store(error) = self else { return None };
-        let is_outage = if error.is_damage() { despite_damage } else { error.is_disk_failure() };
-        is_outage.then(|| out_of_service(self))
+    pub fn outage(&self, despite_damage: bool) -> Option<OutOfService> {
+        let damage = match self {
+            Self::Store(error) if error.is_damage() || error.is_disk_failure() => {
+                error.failure().damage
+            }
+            Self::Failed(failure) => failure.damage.clone(),
+            _ => return None,
+        };
+        let is_outage = damage.is_none() || despite_damage;
+        is_outage.then(|| out_of_service(Failure { message: self.to_string(), damage }))
     }
 }
 
@@ -139,7 +148,7 @@ pub(super) async fn start(
         .await?;
     let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
     let raft = clock.scope(raft).await.map_err(|e| match store.failure() {
-        Some(why) => LogError::Store(std::io::Error::other(why).into()),
+        Some(failure) => LogError::Failed(failure),
         None => LogError::Raft(e.to_string()),
     })?;
     let queue = Arc::new(Queue::new(env.random_u64(), options.queue_bytes_max));
@@ -191,11 +200,12 @@ pub(super) async fn start(
         outage: Arc::new(Outage::new()),
         local_reads: LocalReads { leader: Arc::new(leader), member: Arc::new(member) },
         commits,
-        full_disks: Arc::new(FullDisks::new(group.clone(), store)),
+        voter_reports: Arc::new(VoterReports::new(group.clone(), store)),
         queue,
         backlog: Arc::new(Backlog::new(&env)),
         in_contact: LogTypes::watch_channel(false).0,
         timer_warnings: Arc::default(),
+        leaving: Arc::default(),
         clocks: Arc::default(),
         disk,
         restart: watch::Sender::new(None),
@@ -234,7 +244,7 @@ fn start_tasks(
     rejoins: bool,
     round_trips: BTreeMap<Name, Option<Duration>>,
 ) {
-    let Log { group, network, leadership, full_disks, disk, .. } = log;
+    let Log { group, network, leadership, voter_reports, disk, .. } = log;
     let Readiness { store, removed, superseded, .. } = &log.readiness;
     let (group, network, leadership) =
         (|| group.clone(), || network.clone(), || leadership.clone());
@@ -283,7 +293,7 @@ fn start_tasks(
         )
         .detach();
     tasks.serve("log.connections", connections::run(group(), network())).detach();
-    tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
+    tasks.serve("log.voter_reports", voter_reports::run(voter_reports.clone(), network())).detach();
     tasks
         .serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone()))
         .detach();
@@ -300,6 +310,8 @@ fn start_tasks(
                 .detach();
         }
     }
+    let freeing = old_files::free_when_short(group(), store(), log.remote.clone(), disk.clone());
+    tasks.serve("log.old_files", freeing).detach();
     tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
     tasks.serve("log.witness.report", witness::report(group(), network())).detach();
     tasks.serve("log.witness.keep", witness::keep(group(), network(), disk.clone())).detach();

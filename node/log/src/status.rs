@@ -4,26 +4,24 @@
 use super::info::info;
 use super::outage::Outage;
 use super::readiness::Readiness;
-use super::time::{ClockSkew, Clocks};
-use crate::consensus::bootstrap::Blocker;
+use super::time::Clocks;
 use crate::consensus::group::Group;
 use crate::consensus::hung_disk;
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::consensus::round_trips;
-use crate::consensus::timers::TimerWarning;
 use crate::consensus::tuning::TimerWarnings;
-use crate::local_reads::member::{ClockWarning, Member};
-use crate::membership::witness::Loss;
-use beam_wire::ids::Name;
+use crate::local_reads::member::Member;
 use beam_wire::message::log::LogStatusReply;
-use std::fmt;
+use beam_wire::previous_release::NOT_INITIALIZED;
+use beam_wire::{Complaint, Problem};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// What a status is made from.
 #[derive(Clone)]
-pub(super) struct Status {
+pub(crate) struct Status {
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
@@ -32,38 +30,21 @@ pub(super) struct Status {
     pub outage: Arc<Outage>,
     pub member: Arc<Member>,
     pub leadership: Arc<Leadership>,
+    pub leaving: Arc<Leaving>,
 }
 
-/// What is wrong with a log node, as it knows itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Warning {
-    NotInitialized(Blocker),
-    OlderDisk(Loss),
-    Removed { me: Name },
-    Timer(TimerWarning),
-    Clock(ClockSkew),
-    LocalReads(ClockWarning),
-    Disk(String),
-    Links(String),
+/// Why a node is about to leave. It says so before it asks whether the others can do without it, so
+/// of two nodes that leave at once, at least one sees the other.
+#[derive(Default)]
+pub(crate) struct Leaving {
+    pub to_stop: AtomicBool,
+    pub to_rebuild: AtomicBool,
 }
 
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotInitialized(blocker) => write!(f, "not initialized: {blocker}"),
-            Self::OlderDisk(loss) => loss.fmt(f),
-            Self::Removed { me } => {
-                write!(
-                    f,
-                    "no longer a member: run beam log add {me}, or stop the node and remove it \
-                     from DNS"
-                )
-            }
-            Self::Timer(warning) => warning.fmt(f),
-            Self::Clock(skew) => skew.fmt(f),
-            Self::LocalReads(warning) => warning.fmt(f),
-            Self::Disk(warning) | Self::Links(warning) => warning.fmt(f),
-        }
+impl Leaving {
+    fn warning(&self) -> Option<Complaint> {
+        let is_so = self.to_stop.load(Ordering::SeqCst) || self.to_rebuild.load(Ordering::SeqCst);
+        is_so.then(|| Complaint::new(Problem::Leaving, "it is about to stop, or to rebuild its log"))
     }
 }
 
@@ -85,35 +66,35 @@ impl Status {
             heartbeat_ms: ms(group.timers().heartbeat),
             lease_ms: ms(group.timers().election_max),
             round_trips: round_trips::now(group, &self.network).await,
-            warnings: self.warnings().iter().map(Warning::to_string).collect(),
+            warnings: self.warnings(),
         }
     }
 
-    fn warnings(&self) -> Vec<Warning> {
-        let blocker = self.readiness.bootstrap.blocker().map(Warning::NotInitialized);
-        let older_disk = self.network.witness().loss().map(Warning::OlderDisk);
-        let removed = self
-            .readiness
-            .removed
-            .is_so()
-            .then(|| Warning::Removed { me: self.group.options.node.clone() });
-        let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
-        let clock = self.clocks.skew(&self.group.env).map(Warning::Clock);
-        let store = &self.readiness.store;
-        let disk = self
-            .outage
-            .failure()
-            .or_else(|| hung_disk::warning(store))
-            .or_else(|| store.scan_warning());
-        disk.map(Warning::Disk)
-            .into_iter()
-            .chain(self.leadership.fitness().warning().map(Warning::Links))
-            .chain(blocker)
-            .chain(older_disk)
-            .chain(removed)
-            .chain(timers)
-            .chain(clock)
-            .chain(self.member.warning().map(Warning::LocalReads))
-            .collect()
+    fn warnings(&self) -> Vec<Complaint> {
+        let Readiness { store, bootstrap, removed, .. } = &self.readiness;
+        let mut warnings = Vec::new();
+        let hang = hung_disk::warning(store).map(|why| Complaint::new(Problem::FailingLogDisk, why));
+        warnings.extend(self.outage.failure().or(hang));
+        warnings.extend(store.damage().map(|damage| damage.warning()));
+        warnings.extend(store.scan_warning().map(Complaint::plain));
+        warnings.extend(self.leadership.fitness().warning());
+        if let Some(blocker) = bootstrap.blocker() {
+            warnings.push(Complaint::plain(format!("{NOT_INITIALIZED}: {blocker}")));
+        }
+        if let Some(loss) = self.network.witness().loss() {
+            warnings.push(Complaint::new(Problem::OlderDisk, loss.to_string()));
+        }
+        if removed.is_so() {
+            warnings.push(Complaint::plain(format!(
+                "no longer a member: run beam log add {}, or stop the node and remove it from DNS",
+                self.group.options.node
+            )));
+        }
+        let timers = self.timer_warnings.get().into_iter().map(|timer| timer.to_string());
+        let skew = self.clocks.skew(&self.group.env).map(|skew| skew.to_string());
+        let local_reads = self.member.warning().map(|clock| clock.to_string());
+        warnings.extend(timers.chain(skew).chain(local_reads).map(Complaint::plain));
+        warnings.extend(self.leaving.warning());
+        warnings
     }
 }

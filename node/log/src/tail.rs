@@ -18,6 +18,7 @@ use beam_wire::error::CallError;
 use beam_wire::ids::{LogIndex, Name, Version};
 use beam_wire::message::log::LogTail;
 use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::message::request::TailRequest;
 use beam_wire::probe::{self, Branch, Bug, is_planted};
 use futures::stream::{FuturesUnordered, StreamExt};
 use openraft::errors::RaftError;
@@ -71,6 +72,29 @@ impl Tail {
         }
         let deadline = Some(deadline);
         Box::pin(self.forwarder.at_leader(call, deadline, || self.confirmed())).await
+    }
+
+    /// Has the leader commit an empty entry, and returns its version.
+    pub async fn commit_blank(
+        &self,
+        call: &TailRequest,
+        deadline: Option<Instant>,
+    ) -> Result<Version, CallError> {
+        let Forwarder { group, readiness, .. } = &self.forwarder;
+        let commit = || async {
+            if self.leadership.has_stepped_down() {
+                return Ok(None);
+            }
+            readiness.epoch()?;
+            match group.raft.write_blank().await {
+                Ok(written) if self.commits.reach(written.log_id.index).await => {
+                    readiness.version(written.log_id.index).map(Some)
+                }
+                Err(RaftError::Fatal(e)) => Err(stopped(e).into()),
+                Ok(_) | Err(RaftError::APIError(_)) => Ok(None),
+            }
+        };
+        Box::pin(self.forwarder.at_leader(call, deadline, commit)).await
     }
 
     /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones

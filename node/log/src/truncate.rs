@@ -89,7 +89,7 @@ async fn commit(
 /// disk answers nothing since.
 async fn matched_at_election(network: &Network, store: &LogStore, id: u64) -> Option<LogIndex> {
     let end = network.log_ended(id, &store.vote()?)??;
-    let shared = store.log_id(end.index).await.ok()? == Some(end);
+    let shared = store.log_id(end.index) == Some(end);
     shared.then_some(LogIndex(end.index))
 }
 
@@ -227,7 +227,7 @@ impl Truncation {
         // committed.
         let upto = upto.min(state.committed?.index).min(state.flushed?);
         let known = state.purged.max(store.truncated_elsewhere()).map(|id| id.index);
-        if known >= Some(upto) { None } else { store.log_id(upto).await.ok().flatten() }
+        if known >= Some(upto) { None } else { store.log_id(upto) }
     }
 
     /// openraft keeps the entries that its leader is sending to a member. So if they are not purged

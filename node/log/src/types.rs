@@ -36,9 +36,6 @@ pub type IoFlushed = openraft::storage::IOFlushed<LogTypes>;
 pub type Watch<T> = alias::WatchReceiverOf<LogTypes, T>;
 pub type WatchSender<T> = alias::WatchSenderOf<LogTypes, T>;
 
-/// How many entries a busy log has in flight to a member that has caught up.
-pub const LAG_MAX: u64 = 4096;
-
 /// A command of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogCommand {

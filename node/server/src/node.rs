@@ -8,6 +8,7 @@
 mod audit;
 mod calls;
 mod config;
+mod limits;
 mod log_role;
 mod memory;
 mod readiness;
@@ -254,7 +255,7 @@ impl Node {
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks()
-            .serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory))
+            .serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory, options.listen))
             .detach();
         env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();
         if topology.nodes.len() == 1 {
@@ -399,8 +400,13 @@ impl Node {
 
     /// Waits until the cluster keeps its quorum and a replica of each partition without this node.
     pub async fn wait_for_turn(&self) {
-        let Node { env, name, roles, topology, .. } = self;
-        turns::Leaver { env, name, roles, topology }.wait().await;
+        let Node { env, name, roles, log, topology, .. } = self;
+        turns::Leaver { env, name, roles, log, topology }.wait().await;
+    }
+
+    /// Reports from now on that the node's certificates and its topology file get no updates.
+    pub fn report_frozen_files(&self) {
+        self.roles.turn.update(|turn| turn.has_frozen_files = true);
     }
 
     /// Aborts everything that the node does, as if its power were cut.

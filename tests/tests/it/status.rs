@@ -3,7 +3,7 @@
 
 use anyhow::{Result, ensure};
 use beam_client::Client;
-use beam_control::health::{Cause, Finding, Quorum, Reports, Severity, diagnose};
+use beam_control::health::{Cause, Finding, Quorum, Severity, diagnose, gather};
 use beam_disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -13,22 +13,7 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>> {
-    let status = client.status().await?;
-    Ok(diagnose(&Reports {
-        past: None,
-        backups: Ok(&[]),
-        status: &status,
-        load: None,
-        checks: None,
-        log: &[],
-        vitals: &[],
-        repairs: &Default::default(),
-        expiring: &[],
-        configs: &[],
-        quarantined: &[],
-        topology: &cluster.topology,
-    })
-    .findings)
+    Ok(diagnose(&gather(client).await?.reports(&cluster.topology)).findings)
 }
 
 fn is_led(findings: &[Finding]) -> bool {

@@ -231,6 +231,11 @@ impl Repairs {
             .is_some_and(|(_, spare)| spare != node)
     }
 
+    /// Whether a node has ever taken over from a view.
+    pub fn has_taken_over(&self, node: &Name) -> bool {
+        self.takeovers().any(|(_, spare, _)| spare == node)
+    }
+
     /// Whether a spare has ever taken over these ranges from a node.
     pub fn has_lost(&self, node: &Name, ranges: &[Served]) -> bool {
         self.takeovers().any(|(from, _, serves)| from == node && serves == ranges)

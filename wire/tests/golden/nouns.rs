@@ -141,6 +141,7 @@ fn problems(samples: &mut Samples) {
         ("silent", Problem::Silent),
         ("restoring", Problem::Restoring(restoring.into())),
         ("damaged-log", Problem::DamagedLog),
+        ("leaving", Problem::Leaving),
         ("damaged-segment", Problem::DamagedSegment),
         ("failing-log-disk", Problem::FailingLogDisk),
         ("older-disk", Problem::OlderDisk),

@@ -131,6 +131,7 @@ pub fn log_info() -> LogInfoReply {
         raft_id: 0xfeed,
         voter: true,
         matched: Some(LogIndex(69_999)),
+        lag: None,
     };
     LogInfoReply {
         node: name("log-or"),
@@ -173,7 +174,7 @@ pub fn log_status() -> LogStatusReply {
         heartbeat_ms: 150,
         lease_ms: 350,
         round_trips: vec![RoundTrip { node: name("log-va"), micros: 60_125 }],
-        warnings: vec!["log-ie does not answer".into()],
+        warnings: vec![beam_wire::Complaint::plain("log-ie does not answer")],
     }
 }
 

@@ -20,7 +20,6 @@ use crate::process::signals::StopSignals;
 use crate::process::threads::Process;
 use anyhow::{Context, Result};
 use beam_client::Client;
-use beam_control::health::Restoring;
 use beam_control::telemetry::audit::AuditFile;
 use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
 use beam_gateway::server::Server;
@@ -302,6 +301,6 @@ impl<'a> Start<'a> {
     async fn is_restoring(&self) -> bool {
         let Ok(status) = self.client.status().await else { return false };
         let mut refusals = status.views.iter().filter_map(|view| view.status.as_ref().err());
-        refusals.any(|refusal| Restoring::parse(refusal).is_some())
+        refusals.any(|refusal| refusal.restoring().is_some())
     }
 }

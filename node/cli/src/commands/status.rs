@@ -8,27 +8,20 @@ use crate::exit::ExitCode;
 use crate::options::report::Output;
 use crate::process::threads::runtime;
 use anyhow::Result;
-use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
-use beam_client_core::internal::BackupCalls;
-use beam_client_core::internal::StatusCalls;
+use beam_client::Past;
 use beam_control::coverage::text::datacenters;
 use beam_control::coverage::{Newest, Spare};
-use beam_control::expiry::{Expiring, survey};
 use beam_control::health::{
-    Cause, Finding, Health, Reports, Restoring, Severity, Standing, diagnose, document, standing,
+    Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, gather, standing,
 };
 use beam_control::partitions::describe;
 use beam_load::plural::count;
 use beam_wire::message::api::ApiLoadReply;
-use beam_wire::message::log::{LogInfoReply, LogStatusReply};
+use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
-use beam_wire::{CallError, Code, LogIndex, Name};
+use beam_wire::{CallError, Code, Complaint, LogIndex, Name};
 use comfy_table::{Table, presets};
 use software::NodeSoftware;
-use std::time::Duration;
-
-/// How long log nodes may take to report details beyond what the api node knows of them.
-const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// So many of the newest automatic repairs are listed.
 const REPAIRS_SHOWN: usize = 3;
@@ -62,62 +55,17 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, checks, quarantined, past, backups, topology, of_nodes, counts) =
-        runtime()?.block_on(async {
-            let (client, topology) = args.connection.open().await?;
-            let (status, load, checks, quarantined, past, backups, configs, vitals, repairs) =
-                tokio::join!(
-                    client.status(),
-                    load(&client),
-                    checks(&client),
-                    quarantined(&client),
-                    client.past(),
-                    client.backup_details(),
-                    client.config_reports(),
-                    client.vitals(),
-                    client.repairs()
-                );
-            // The findings say why it is unknown.
-            let past =
-                past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
-            let repairs = repairs
-                .inspect_err(|error| tracing::debug!("repairs are unknown: {error}"))
-                .unwrap_or_default();
-            let (status, checks) = (status?, checks?);
-            let direct = node_reports(&args.connection, checks.is_none()).await?;
-            let counts = if client.grant().sees_cluster() { Counts::Shown } else { Counts::Hidden };
-            anyhow::Ok((
-                status,
-                load?,
-                checks,
-                quarantined?,
-                past,
-                backups,
-                topology,
-                (direct, configs?, vitals?, repairs),
-                counts,
-            ))
-        })?;
-    let (NodeReports { log, expiring, versions }, configs, vitals, repairs) = of_nodes;
-    let reported_load = load.as_ref().map(|(node, load)| (node, load));
-    let reports = Reports {
-        status: &status,
-        load: reported_load,
-        checks: checks.as_ref(),
-        log: &log,
-        expiring: &expiring,
-        configs: &configs,
-        vitals: &vitals,
-        repairs: &repairs,
-        quarantined: &quarantined,
-        past,
-        backups: backups.as_deref().map_err(|error| error as _),
-        topology: &topology,
-    };
+    let runtime = runtime()?;
+    let (client, topology) = runtime.block_on(args.connection.open())?;
+    let (gathered, versions) =
+        runtime.block_on(async { tokio::join!(gather(&client), versions(&args.connection)) });
+    let (gathered, versions) = (gathered?, versions?);
+    let counts = if client.grant().sees_cluster() { Counts::Shown } else { Counts::Hidden };
+    let reports = gathered.reports(&topology);
     let health = diagnose(&reports);
     match args.output {
         Output::Json => {
-            let mut whole = document(&status, reported_load, &health);
+            let mut whole = document(reports.status, reports.load, &health);
             if counts == Counts::Hidden {
                 beam_control::health::hide_facts(&mut whole);
             }
@@ -136,67 +84,13 @@ pub fn run(args: Args) -> Result<()> {
     Ok(())
 }
 
-/// Which nodes do not follow the log; none if all api nodes are too old to check that.
-async fn checks(client: &Client) -> Result<Option<ApiHealthReply>> {
-    match client.health().await {
-        Err(ClientError::NodeTooOld { .. }) => Ok(None),
-        found => Ok(Some(found?)),
+/// The program of each node. Only administrators may connect to them.
+async fn versions(connection: &Connection) -> Result<Vec<NodeSoftware>> {
+    match connection.open_nodes().await {
+        Ok((peers, directory, _, env)) => Ok(software::survey(&env, &peers, &directory).await),
+        Err(error) if is_denied(&error) => Ok(Vec::new()),
+        Err(error) => Err(error),
     }
-}
-
-/// An api node and its load; none if all api nodes are too old to report it.
-async fn load(client: &Client) -> Result<Option<(Name, ApiLoadReply)>> {
-    match client.api_load().await {
-        Ok(load) => Ok(Some(load)),
-        Err(error @ ClientError::NodeTooOld { .. }) => {
-            tracing::debug!("the load is unknown: {error}");
-            Ok(None)
-        }
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// The queries that nodes refuse; none if all api nodes are too old to refuse any.
-async fn quarantined(client: &Client) -> Result<Vec<Suspect>> {
-    match client.quarantined().await {
-        Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-        found => Ok(found?),
-    }
-}
-
-/// What the command learns from the nodes themselves, and not through an api node.
-#[derive(Default)]
-struct NodeReports {
-    log: Vec<LogStatusReply>,
-    expiring: Vec<Expiring>,
-    versions: Vec<NodeSoftware>,
-}
-
-/// Connects to all nodes, and asks log nodes for details if `asks_log`. Only administrators get any
-/// reports.
-async fn node_reports(connection: &Connection, asks_log: bool) -> Result<NodeReports> {
-    let (peers, directory, log, env) = match connection.open_nodes().await {
-        Err(error) if is_denied(&error) => return Ok(NodeReports::default()),
-        opened => opened?,
-    };
-    let deadline = env.now() + LOG_TIMEOUT;
-    let nodes = if asks_log { log.nodes() } else { Vec::new() };
-    let asked =
-        nodes.iter().map(|node| async { (&node.node, log.status(&node.node, deadline).await) });
-    let mut reported = Vec::new();
-    let (answers, expiring, versions) = tokio::join!(
-        futures::future::join_all(asked),
-        survey(&env, &peers, &directory),
-        software::survey(&env, &peers, &directory)
-    );
-    for (node, answer) in answers {
-        match answer {
-            Ok(status) => reported.push(status),
-            // If it does not respond, the api node has reported that.
-            Err(e) => tracing::debug!("{node} reports no details: {e}"),
-        }
-    }
-    Ok(NodeReports { log: reported, expiring, versions })
 }
 
 fn is_denied(error: &anyhow::Error) -> bool {
@@ -370,8 +264,8 @@ fn load_text(node: &Name, load: &ApiLoadReply) -> String {
 }
 
 /// The state of a role that has answered with this error, or not at all.
-fn absence(error: &str) -> &'static str {
-    if Restoring::parse(error).is_some() { "restoring" } else { "not responding" }
+fn absence(error: &Complaint) -> &'static str {
+    if error.restoring().is_some() { "restoring" } else { "not responding" }
 }
 
 fn log_row(info: &LogInfoReply, standing: Standing) -> Vec<String> {
@@ -437,7 +331,7 @@ mod tests {
             refused: 9,
             views: vec![
                 report("view-va-1a", Ok(busy)),
-                report("view-va-2a", Err("it timed out".to_owned())),
+                report("view-va-2a", Err(Complaint::plain("it timed out"))),
             ],
         };
         let node = name("api-va-1");

@@ -5,7 +5,7 @@ use beam_wire::message::vitals::{Ailment, Vitals};
 use beam_wire::{Name, Role};
 
 /// The names of the kinds of ailments, in JSON and in metrics.
-pub const KINDS: [&str; 9] = [
+pub const KINDS: [&str; 12] = [
     "slow_disk",
     "stalling_disk",
     "unsaved_view",
@@ -15,6 +15,9 @@ pub const KINDS: [&str; 9] = [
     "rebuilds",
     "too_little_memory",
     "replicas_differ",
+    "small_buffers",
+    "few_open_files",
+    "frozen_files",
 ];
 
 /// One of [`KINDS`].
@@ -29,6 +32,9 @@ pub fn kind_of(ailment: &Ailment) -> &'static str {
         Ailment::Rebuilds(_) => "rebuilds",
         Ailment::TooLittleMemory { .. } => "too_little_memory",
         Ailment::ReplicasDiffer(_) => "replicas_differ",
+        Ailment::SmallBuffers { .. } => "small_buffers",
+        Ailment::FewOpenFiles { .. } => "few_open_files",
+        Ailment::FrozenFiles => "frozen_files",
     }
 }
 
@@ -107,7 +113,7 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
              reserve. Inserts are refused when {} nearly full",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),
-            if *role == Role::Log { "most log nodes are" } else { "all its replicas are" },
+            if *role == Role::Log { "the voters that a quorum needs are" } else { "all its replicas are" },
         ),
         Ailment::LossyLink { to, percent } => {
             format!(
@@ -130,6 +136,18 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
                 listed(others)
             )
         }
+        Ailment::SmallBuffers { granted_bytes, wanted_bytes } => format!(
+            "the kernel gives {node} UDP buffers of {} KiB instead of {} KiB, so bursts lose packets",
+            granted_bytes >> 10,
+            wanted_bytes >> 10
+        ),
+        Ailment::FewOpenFiles { open, limit } => {
+            format!("{node} has {open} open files, and its limit is {limit}")
+        }
+        Ailment::FrozenFiles => format!(
+            "the pod of {node} is terminating and waits for its turn, so it gets no new \
+             certificates, authorities or topology"
+        ),
         Ailment::TooLittleMemory { needed_bytes, limit_bytes } => format!(
             "{node} may need {} MiB of memory with its settings, and its limit is {} MiB",
             needed_bytes >> 20,
@@ -170,6 +188,17 @@ pub(super) fn remedy(nodes: &[Name], ailment: &Ailment) -> String {
                                        otherwise see \"Replicas differ\" in \
                                        docs/operate/repairs.md"
             .into(),
+        Ailment::SmallBuffers { wanted_bytes, .. } => format!(
+            "run sysctl -w net.core.rmem_max={wanted_bytes} net.core.wmem_max={wanted_bytes} on \
+             the host of {node}, and restart the node"
+        ),
+        Ailment::FewOpenFiles { .. } => {
+            format!("raise the limit of {node} with LimitNOFILE or ulimit -n, and restart the node")
+        }
+        Ailment::FrozenFiles => format!(
+            "fix the other findings, so that {node} can stop. Until then, change neither the \
+             authority nor the topology"
+        ),
         Ailment::TooLittleMemory { .. } => {
             format!("give {node} more memory, or lower [view] cache_mib")
         }

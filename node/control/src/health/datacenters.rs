@@ -53,10 +53,10 @@ fn down<'a>(reports: &Reports<'a>) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
         (
             &node.datacenter,
             &node.node,
-            node.status.as_ref().err().is_none_or(|error| is_disk_fault(error)),
+            node.status.as_ref().err().is_none_or(is_disk_fault),
         )
     });
-    let api = checks.into_iter().flat_map(|checks| &checks.api).map(state);
+    let api = checks.api.iter().map(state);
     let restoring = restoring::nodes(reports)
         .into_iter()
         .map(|(node, (datacenter, _))| (datacenter, node, true));

@@ -14,7 +14,6 @@ use beam_wire::message::config::ConfigReport;
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
-use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::ownership::BackupDetails;
 use beam_wire::message::repairs::Repairs;
 use beam_wire::message::vitals::Vitals;
@@ -30,12 +29,10 @@ use std::error::Error;
 pub struct Reports<'a> {
     /// What an api node sees.
     pub status: &'a ApiStatusReply,
-    /// An api node and its load, if it reports one.
+    /// An api node and its load.
     pub load: Option<(&'a Name, &'a ApiLoadReply)>,
-    /// Which nodes do not follow the log; none if all api nodes are too old to check that.
-    pub checks: Option<&'a ApiHealthReply>,
-    /// What log nodes report of themselves, used only without `checks`.
-    pub log: &'a [LogStatusReply],
+    /// What log nodes report of themselves, and which nodes do not follow the log.
+    pub checks: &'a ApiHealthReply,
     /// Nodes whose certificates expire before long.
     pub expiring: &'a [Expiring],
     /// What nodes know of their topology files and of other certificates.
@@ -278,18 +275,10 @@ fn undiscovered(reports: &Reports<'_>) -> Vec<Name> {
     topology.nodes.iter().filter(is_missing).map(|node| node.name.clone()).collect()
 }
 
-/// The datacenter of each api node, and of each that responds. Without checks, those of the
-/// topology are taken to respond.
+/// The datacenter of each api node, and of each that responds.
 fn api_datacenters<'a>(reports: &Reports<'a>) -> (Vec<&'a Name>, Vec<&'a Name>) {
-    let nodes: Vec<(&Name, bool)> = match reports.checks {
-        Some(checks) => {
-            checks.api.iter().map(|node| (&node.datacenter, node.status.is_ok())).collect()
-        }
-        None => {
-            reports.topology.nodes_with(Role::Api).map(|node| (&node.datacenter, true)).collect()
-        }
-    };
-    let nodes = || nodes.iter().copied().chain([(&reports.status.datacenter, true)]);
+    let nodes = reports.checks.api.iter().map(|node| (&node.datacenter, node.status.is_ok()));
+    let nodes = || nodes.clone().chain([(&reports.status.datacenter, true)]);
     let responding = nodes().filter(|(_, responds)| *responds);
     (
         nodes().map(|(datacenter, _)| datacenter).collect(),
@@ -313,7 +302,7 @@ fn unreachable_api_nodes(
         let is_replaced = replaced.contains(node) && reports.topology.is_spare(node);
         is_replaced && at_work(reports.topology, datacenter) >= at_work(file, datacenter)
     };
-    let nodes = reports.checks.iter().flat_map(|checks| &checks.api);
+    let nodes = reports.checks.api.iter();
     let nodes = nodes.filter(|api| !has_successor(&api.node, &api.datacenter));
     let findings = nodes.filter_map(|n| {
         let (node, datacenter, error) =

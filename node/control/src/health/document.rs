@@ -39,7 +39,7 @@ pub fn document(
         Err(error) => json!({
             "node": n.node.as_str(),
             "datacenter": n.datacenter.as_str(),
-            "error": error,
+            "error": error.message,
         }),
     });
     let views = status.views.iter().map(|n| match &n.status {
@@ -65,7 +65,7 @@ pub fn document(
         Err(error) => json!({
             "node": n.node.as_str(),
             "datacenter": n.datacenter.as_str(),
-            "error": error,
+            "error": error.message,
         }),
     });
     // `weaknesses`, `log_kept_for`, `left_out`, `behind` and `booting` are the names of the first
@@ -147,7 +147,7 @@ pub fn load_document(node: &Name, load: &ApiLoadReply) -> serde_json::Value {
             "cancelled": cancelled,
             "refused": refused,
         }),
-        Err(error) => json!({ "node": view.node.as_str(), "error": error }),
+        Err(error) => json!({ "node": view.node.as_str(), "error": error.message }),
     });
     let ejected = out.iter().map(Name::as_str).collect::<Vec<_>>();
     json!({

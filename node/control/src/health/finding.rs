@@ -2,7 +2,9 @@
 
 use super::backups::BackupFault;
 use super::config::{ConfigFault, ConfigRemedy};
-use super::restoring::Restoring;
+use beam_wire::Complaint;
+use beam_wire::message::log::Lag;
+use beam_wire::problem::Restoring;
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
@@ -105,7 +107,7 @@ pub enum Cause {
         /// The datacenter of the log node.
         datacenter: Name,
         /// Why its state is unknown.
-        error: String,
+        error: Complaint,
         /// The voters, if this node is one.
         quorum: Option<Quorum>,
     },
@@ -128,6 +130,8 @@ pub enum Cause {
         node: Name,
         /// The entries that it lacks. With 0, the leader has no connection to it.
         entries: u64,
+        /// Their size and their age, if the leader reports them.
+        lag: Option<Lag>,
         /// Whether it receives entries at all.
         is_advancing: bool,
     },
@@ -138,7 +142,7 @@ pub enum Cause {
         /// The datacenter of the api node.
         datacenter: Name,
         /// Why its state is unknown.
-        error: String,
+        error: Complaint,
     },
     /// The topology has nodes of which the running nodes have no address.
     NodesUndiscovered {
@@ -170,7 +174,7 @@ pub enum Cause {
         /// The datacenter of the view.
         datacenter: Name,
         /// Why its state is unknown.
-        error: String,
+        error: Complaint,
     },
     /// A node is restoring a backup. Its role starts by itself afterwards.
     Restoring {

@@ -67,11 +67,13 @@ fn cause_fields(cause: &Cause) -> Value {
                 "older_disk": has_older_disk,
             })
         }
-        Cause::VoterLagging { node, entries, is_advancing } => {
+        Cause::VoterLagging { node, entries, lag, is_advancing } => {
             json!({
                 "kind": "voter_lagging",
                 "node": node.as_str(),
                 "entries": entries,
+                "bytes": lag.map(|lag| lag.bytes),
+                "seconds": lag.map(|lag| lag.age.as_secs_f64()),
                 "advancing": is_advancing,
             })
         }
@@ -79,7 +81,7 @@ fn cause_fields(cause: &Cause) -> Value {
             "kind": "api_node_unreachable",
             "node": node.as_str(),
             "datacenter": datacenter.as_str(),
-            "error": error,
+            "error": error.message,
         }),
         Cause::NodesUndiscovered { nodes, by } => {
             json!({ "kind": "nodes_undiscovered", "nodes": names(nodes), "by": by.as_str() })
@@ -106,16 +108,16 @@ fn cause_fields(cause: &Cause) -> Value {
             "kind": "log_node_unreachable",
             "node": node.as_str(),
             "datacenter": datacenter.as_str(),
-            "error": error,
+            "error": error.message,
             "quorum": quorum_fields(quorum),
         }),
         Cause::ViewUnreachable { node, datacenter, error } => json!({
             "kind": "view_unreachable",
             "node": node.as_str(),
             "datacenter": datacenter.as_str(),
-            "error": error,
+            "error": error.message,
         }),
-        Cause::Restoring { node, datacenter, state } => state.document(node, datacenter),
+        Cause::Restoring { node, datacenter, state } => super::restoring::document(state, node, datacenter),
         Cause::ViewLagging { node, datacenter, entries, is_receiving } => json!({
             "kind": "view_lagging",
             "node": node.as_str(),

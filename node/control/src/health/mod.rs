@@ -4,8 +4,8 @@
 //! [`diagnose`] turns [`Reports`] into [`Health`]: findings, each with a [`Severity`], a [`Cause`]
 //! and a [`Remedy`]. All of it is data. `log` and `views` judge the nodes, `survival` what the loss
 //! of each datacenter would stop, and `datacenters` makes one finding of a datacenter that is lost.
-//! `text` makes the sentences of `beam status`, `json` its documents. Nothing here talks to a node,
-//! or reads a clock.
+//! `text` makes the sentences of `beam status`, `json` its documents. Only [`gather`] talks to
+//! nodes, or reads a clock.
 //!
 //! A cluster is *healthy* if there is no finding, which implies that any one datacenter may be lost
 //! now. It is *unavailable* if writes or queries fail wherever they are sent, and otherwise
@@ -20,6 +20,7 @@ mod diagnose;
 mod document;
 mod excerpt;
 mod finding;
+mod gather;
 mod json;
 mod log;
 mod restoring;
@@ -36,8 +37,10 @@ pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, hide_facts, load_document};
 pub use excerpt::{excerpt, one_line, printable};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
+pub use gather::{Gathered, gather};
 pub use log::{Standing, standing};
-pub use restoring::Restoring;
+pub use beam_wire::problem::Restoring;
+pub use restoring::restore_progress;
 pub use standby::StandbyData;
 pub use survival::Loss;
 pub use text::silent;

@@ -70,9 +70,7 @@ impl fmt::Display for StandbyData {
 /// The log node of a standby. It takes part in no consensus, so it alone has no interval of
 /// heartbeats.
 pub(super) fn log_node<'a>(reports: &Reports<'a>) -> Option<&'a LogStatusReply> {
-    reports
-        .checks
-        .map_or(reports.log, |checks| &checks.log)
+    reports.checks.log
         .iter()
         .find(|node| node.heartbeat_ms == 0)
 }
@@ -83,7 +81,7 @@ pub(super) fn not_begun(log_node: &LogStatusReply) -> Option<Finding> {
     let warning = log_node
         .warnings
         .first()
-        .map_or("this standby is still listing its backup", String::as_str);
+        .map_or("this standby is still listing its backup", |warning| &warning.message);
     let cause =
         Cause::LogNodeWarning { node: log_node.info.node.clone(), warning: warning.to_owned() };
     log_node.info.epoch.is_none().then_some(Finding {

@@ -145,6 +145,12 @@ struct Cluster {
     backups_error: Option<std::io::Error>,
 }
 
+/// A sentence with the problem that its words suggest.
+fn complaint(sentence: &str) -> beam_wire::Complaint {
+    let problem = beam_wire::previous_release::problem_in(sentence);
+    beam_wire::Complaint { message: sentence.into(), problem }
+}
+
 fn names(nodes: &[String]) -> Vec<Name> {
     nodes.iter().map(|node| name(node)).collect()
 }
@@ -190,6 +196,7 @@ impl Cluster {
                 raft_id: i as u64,
                 voter: !self.learners.contains(node),
                 matched: None,
+                lag: None,
             };
         let is_superseded = self.superseded.contains(node);
         let is_listed = |member: &Member| is_superseded || !self.superseded.contains(&member.node);
@@ -219,7 +226,7 @@ impl Cluster {
             heartbeat_ms: 100,
             lease_ms: 500,
             round_trips: vec![],
-            warnings: warnings.map(|(_, warning)| warning.clone()).collect(),
+            warnings: warnings.map(|(_, warning)| complaint(warning)).collect(),
             info,
         }
     }
@@ -238,7 +245,7 @@ impl Cluster {
         let api = is_up.into_iter().map(|(datacenter, is_up)| NodeStatus {
             node: name(&format!("api-{datacenter}-1")),
             datacenter,
-            status: if is_up { Ok(()) } else { Err("it did not respond within 2 s".to_owned()) },
+            status: if is_up { Ok(()) } else { Err(complaint("it did not respond within 2 s")) },
         });
         let stalled = self.stalled.iter().map(|node| (node.clone(), Pace::Stalled { entries: 1 }));
         let ahead = self.ahead.iter().map(|node| (node.clone(), Pace::Ahead));
@@ -257,7 +264,7 @@ impl Cluster {
     }
 
     fn findings(&self, json: bool) -> Result<String, Box<dyn Error>> {
-        let timed_out = || "it did not respond within 2 s".to_owned();
+        let timed_out = || complaint("it did not respond within 2 s");
         let log = self.log.iter().enumerate().map(|(i, (node, datacenter, state, _))| NodeStatus {
             node: node.clone(),
             datacenter: datacenter.clone(),
@@ -268,7 +275,7 @@ impl Cluster {
         let known = emptied.into_iter().map(|(node, datacenter, _)| NodeStatus {
             node: node.clone(),
             datacenter: datacenter.clone(),
-            status: Err("it has no view".into()),
+            status: Err(complaint("it has no view")),
         });
         let views = views.into_iter().map(|(node, datacenter, status)| NodeStatus {
             node: node.clone(),
@@ -304,8 +311,7 @@ impl Cluster {
             backups: self.backups_error.as_ref().map_or(Ok(&[]), |error| Err(error)),
             status: &status,
             load,
-            checks: Some(&checks),
-            log: &[],
+            checks: &checks,
             vitals: &[],
             repairs: &Default::default(),
             expiring: &self.expiring,

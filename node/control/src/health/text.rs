@@ -25,8 +25,8 @@ impl fmt::Display for Severity {
 }
 
 /// That a node does not respond, and why if more is known.
-pub fn silent(node: &Name, error: &str) -> String {
-    match error.ends_with("does not respond") {
+pub fn silent(node: &Name, error: &beam_wire::Complaint) -> String {
+    match error.is(&beam_wire::Problem::Silent) {
         true => format!("{node} does not respond"),
         false => format!("{node} does not respond: {error}"),
     }
@@ -84,7 +84,16 @@ impl fmt::Display for Cause {
             Cause::VoterLostDisk { node, has_older_disk: false } => {
                 write!(f, "voter {node} has lost its log: it does not vote until it is replaced")
             }
-            Cause::VoterLagging { node, entries, is_advancing } => {
+            Cause::VoterLagging { node, entries, lag, is_advancing } => {
+                let entries_text = |entries| match lag {
+                    Some(lag) => format!(
+                        "{} ({} of the last {} s)",
+                        entries_text(entries),
+                        indicatif::HumanBytes(lag.bytes),
+                        lag.age.as_secs()
+                    ),
+                    None => entries_text(entries),
+                };
                 match (*entries, is_advancing) {
                     (0, _) => write!(f, "the leader has no connection to voter {node}")?,
                     (_, true) => {
@@ -156,6 +165,7 @@ impl fmt::Display for Cause {
             }
             Cause::ViewUnreachable { node, error, .. } => write!(f, "view {}", silent(node, error)),
             Cause::Restoring { node, state, .. } => {
+                let state = super::restore_progress(state);
                 write!(f, "{node} is {}", one_line(&state.to_string()))
             }
             Cause::ViewLagging { node, entries, is_receiving, .. } => {

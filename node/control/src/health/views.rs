@@ -5,6 +5,7 @@ use super::finding::{Cause, Finding, Remedy, Severity};
 use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, Spare, ViewReport};
 use crate::partitions::{differ, prevailing, topology_lines};
 use beam_wire::Partitioning;
+use crate::redundancy::view_counts;
 use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Served, ViewProblem, ViewState, ViewStatusReply};
 use beam_wire::topology::Node;
@@ -63,6 +64,10 @@ impl<'a> Views<'a> {
         self.problems.iter().any(|(other, _)| *other == node)
     }
 
+    fn pace(&self, node: &Name) -> Option<Pace> {
+        self.paces.iter().find(|(other, _)| other == node).map(|(_, pace)| *pace)
+    }
+
     /// The entries that a view lacks, if it has not advanced while it was watched.
     fn stalled(&self, node: &Name) -> Option<u64> {
         self.paces.iter().find_map(|(other, pace)| match pace {
@@ -85,8 +90,9 @@ impl<'a> Views<'a> {
     /// The datacenter and the ranges of each view that serves and follows the log.
     pub fn sound(&self) -> Vec<(&Name, &[Served])> {
         let is_sound = |view: &&ViewReport<'a>| {
-            let follows = self.stalled(view.node).is_none() && !self.newest.lags_far(view.status);
-            view.status.state == ViewState::Serving && follows && !self.has_problem(view.node)
+            view_counts(view.status, self.pace(view.node))
+                && !self.newest.lags_far(view.status)
+                && !self.has_problem(view.node)
         };
         self.usable
             .iter()
@@ -228,16 +234,14 @@ impl<'a> Views<'a> {
         }
         let (node, datacenter) = (view.node.clone(), view.datacenter.clone());
         let stalled = self.stalled(&node);
-        let advances = self
-            .paces
-            .iter()
-            .any(|(other, pace)| *other == node && matches!(pace, Pace::Behind { .. }));
+        let is_slow = matches!(self.pace(&node), Some(Pace::Slow { .. }));
+        let advances = is_slow || matches!(self.pace(&node), Some(Pace::Behind { .. }));
         let is_receiving = committed > applied || advances;
         let remedy = match is_receiving && stalled.is_none() {
             true => Remedy::AwaitNode(node.clone()),
             false => Remedy::CheckLogConnection(node.clone()),
         };
-        let cause = match self.newest.lags_far(view.status) {
+        let cause = match is_slow || self.newest.lags_far(view.status) {
             true => Cause::ViewLagging {
                 node,
                 datacenter,

@@ -127,7 +127,7 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
     for node in reports {
         if let Err(error) = &node.views {
             plan.warnings
-                .push(Warning::NodeExcluded { node: node.node.clone(), error: error.clone() });
+                .push(Warning::NodeExcluded { node: node.node.clone(), error: error.to_string() });
         }
     }
     // Nodes that hold different spaces are planned apart.

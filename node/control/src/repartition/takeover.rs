@@ -13,6 +13,7 @@ use super::report::{NodeReport, sorted};
 use crate::coverage::lacks_replica;
 use crate::partitions::covers;
 use beam_wire::Name;
+use beam_wire::message::repairs::Repairs;
 use beam_wire::message::view::{Served, ViewState};
 use beam_wire::topology::{Node, SPARE_AFTER, Topology};
 use std::collections::BTreeMap;
@@ -53,6 +54,7 @@ impl Watch {
         now: Duration,
         spare: &Node,
         topology: &Topology,
+        repairs: &Repairs,
         reports: &[NodeReport],
         log: LogState,
     ) -> Option<Takeover> {
@@ -66,8 +68,7 @@ impl Watch {
         let comes_first = |node: &&NodeReport| node.is_free_spare() && node.node < spare.name;
         let is_repartitioned = |node: &&NodeReport| node.statuses().count() > 1;
         let is_taking_over = |node: &&NodeReport| {
-            // Its file still calls it a spare. `topology` does not, after the exchange.
-            node.views.as_ref().is_ok_and(|reply| reply.topology.is_empty())
+            repairs.has_taken_over(&node.node)
                 && node.statuses().any(|view| view.state == ViewState::Booting)
         };
         if neighbours
@@ -141,6 +142,7 @@ mod tests {
     use super::*;
     use crate::coverage::testing::{State, name, serves, status};
     use crate::partitions::describe;
+    use beam_wire::message::repairs::{Action, Record};
     use beam_wire::message::view::{Instance, ViewInstancesReply};
 
     /// The example topology with the spares `s1` and `s2` in `va`, as one of them sees it.
@@ -167,6 +169,7 @@ mod tests {
                 node: node.name.clone(),
                 datacenter: node.datacenter.clone(),
                 is_in_read_region: false,
+                paces: BTreeMap::new(),
                 views: Ok(reply(
                     (!node.is_spare()).then(|| (ViewState::Serving, node.serves.clone())),
                 )),
@@ -185,7 +188,7 @@ mod tests {
             };
             let report = self.reports.iter_mut().find(|report| report.node == name(node)).unwrap();
             report.views = if views == "down" {
-                Err("down".into())
+                Err(beam_wire::Complaint::plain("down"))
             } else {
                 Ok(reply(views.split(' ').map(view)))
             };
@@ -193,7 +196,12 @@ mod tests {
 
         fn at(&mut self, seconds: u64) -> String {
             let Scene { topology, spare, reports, log, watch } = self;
-            let takeover = watch.look(Duration::from_secs(seconds), spare, topology, reports, *log);
+            // The record says that `s1` has taken over whenever it has a view.
+            let serves = topology.node(&name("view-va-1a")).unwrap().serves.clone();
+            let action = Action::ReplaceView { spare: name("s1"), serves };
+            let repairs = Record::new(Default::default(), name("gone"), action, "").into();
+            let now = Duration::from_secs(seconds);
+            let takeover = watch.look(now, spare, topology, &repairs, reports, *log);
             takeover.map_or("waits".into(), |Takeover { from, serves }| {
                 format!("{} of {from}", describe(&serves))
             })
@@ -239,6 +247,9 @@ mod tests {
         scene.set("view-va-1b", "down");
         assert_eq!(scene.at(320), "waits", "the other replica may only restart");
         scene.set("s1", "1/2.bootstrapping");
+        // After the exchange, the topology no longer calls it a spare.
+        let held = serves("1/2", None).unwrap();
+        scene.topology.nodes.iter_mut().find(|node| node.name == name("s1")).unwrap().serves = held;
         assert_eq!(scene.at(620), "waits", "one spare copies at a time");
         scene.set("s1", "1/2.serving");
         assert_eq!(scene.at(630), "1/2 of view-va-1a");

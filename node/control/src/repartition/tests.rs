@@ -8,6 +8,7 @@ use crate::coverage::RangeReplicas;
 use crate::coverage::testing::{State, name, serves, status};
 use crate::partitions::describe;
 use beam_remote::testing::stories;
+use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Instance, Served, ViewInstancesReply, ViewState, ViewStatusReply};
 use beam_wire::{Epoch, LogIndex, Name, Space};
 use rand::rngs::StdRng;
@@ -29,6 +30,7 @@ fn node(node: &str, instances: Vec<Instance>) -> NodeReport {
         datacenter: name("va"),
         is_in_read_region: false,
         views: Ok(reply),
+        paces: Default::default(),
     }
 }
 
@@ -161,7 +163,7 @@ impl goldenscript::Runner for Story {
                     .iter_mut()
                     .filter(|node| nodes.iter().any(|n| node.node.as_str() == n))
                 {
-                    node.views = Err("timed out".into());
+                    node.views = Err(beam_wire::Complaint::plain("timed out"));
                 }
             }
             Command::Report { node, state, copied, applied, committed } => {
@@ -181,6 +183,10 @@ impl goldenscript::Runner for Story {
                 view.status.state = state.and_then(|state| state.0).unwrap_or(view.status.state);
                 view.status.applied = applied.map_or(view.status.applied, LogIndex);
                 view.status.committed = committed.map_or(view.status.committed, LogIndex);
+                // A view in a story never advances by itself.
+                let entries = view.status.committed.0.saturating_sub(view.status.applied.0);
+                let pace = (entries > 0).then_some((view.number, Pace::Stalled { entries }));
+                node.paces = pace.into_iter().collect();
             }
             Command::Plan { partitions, replicas } => {
                 let partitions = match partitions.parse() {
@@ -277,7 +283,7 @@ impl Story {
         let views = views.iter().filter(|view| *view != "down").map(|view| instance(view, None));
         let mut reported = node("v11", views.collect::<Result<_, _>>()?);
         if is_down {
-            reported.views = Err("timed out".into());
+            reported.views = Err(beam_wire::Complaint::plain("timed out"));
         }
         *self.nodes.iter_mut().find(|node| node.node == name("v11")).ok_or("no v11")? = reported;
         Ok(())
@@ -328,6 +334,7 @@ fn views_are_compared_with_the_newest_entry_that_any_reports() {
     assert!(matches!(next(into(5), &targets, &nodes).0, RepartitionStep::Drop(_)));
     let stuck = &mut nodes[2].views.as_mut().unwrap().instances[1].status;
     (stuck.applied, stuck.committed) = (LogIndex(1_000), LogIndex(1_000));
+    nodes[2].paces.insert(1, Pace::Stalled { entries: 8_000 });
     let (step, progress) = next(into(5), &targets, &nodes);
     let lags = super::Waiting::Lagging { node: name("v12"), entries: 8_000 };
     assert_eq!((step, progress.waiting), (RepartitionStep::Wait, vec![lags]));
@@ -387,7 +394,7 @@ impl Hosts {
     }
 
     fn reports(&self) -> Vec<NodeReport> {
-        let down = |host: &Host| NodeReport { views: Err("down".into()), ..host.report.clone() };
+        let down = |host: &Host| NodeReport { views: Err(beam_wire::Complaint::plain("down")), ..host.report.clone() };
         self.0.iter().map(|host| if host.up { host.report.clone() } else { down(host) }).collect()
     }
 

@@ -154,6 +154,7 @@ impl Cluster {
             raft_id: info.raft_id,
             voter: true,
             matched: matched.map(LogIndex),
+            lag: None,
         };
         let members: Vec<Member> = self.log.iter().map(member).collect();
         let mut nodes = vec![leader()];

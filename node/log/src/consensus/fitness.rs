@@ -6,7 +6,7 @@
 
 use super::group::names;
 use super::lost_leaders::LostLeaders;
-use beam_wire::ids::Name;
+use beam_wire::{Complaint, Name, Problem};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -52,7 +52,7 @@ impl Fitness {
     }
 
     /// What the operator must know.
-    pub fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<Complaint> {
         let stepped_down = |SlowLinks { to, probe_bytes }: &SlowLinks| {
             format!(
                 "this node has stepped down as leader: its links to {} do not carry {} KiB in \
@@ -62,6 +62,7 @@ impl Fitness {
                 probe_bytes >> 10
             )
         };
-        self.slow_links.as_ref().map(stepped_down).or_else(|| self.stall.clone())
+        let stalled = || Some(Complaint::new(Problem::StalledLeader, self.stall.clone()?));
+        self.slow_links.as_ref().map(stepped_down).map(Complaint::plain).or_else(stalled)
     }
 }

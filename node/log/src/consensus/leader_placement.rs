@@ -1,6 +1,6 @@
 //! Leader placement: the leader is in the datacenter that the topology prefers while that is
-//! healthy, and never in a drained one, in a witness, or on a full disk, while another voter can
-//! lead. If the topology prefers none, the place where it [serves best](super::demand) counts as
+//! healthy, and never in a drained one, in a witness, or on a full or damaged disk, while another
+//! voter can lead. If the topology prefers none, the place where it [serves best](super::demand) counts as
 //! preferred.
 //!
 //! The voter of a witness stands for election like any other, and then hands over: it may be the
@@ -13,16 +13,17 @@
 //! links.
 
 use super::demand::{Better, Demands};
-use super::full_disks::FullDisks;
+use super::voter_reports::VoterReports;
 use super::group::Group;
 use super::leadership::Leadership;
 use super::link_probe::{Examination, examine};
 use super::lost_leaders::LostLeaders;
 use super::network::{Network, QUICK};
 use super::transfer::Transfers;
+use crate::info::info;
 use crate::recovery::superseded::Superseded;
 use crate::storage::store::LogStore;
-use crate::types::LAG_MAX;
+use beam_control::redundancy::check_member;
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
 use beam_wire::error::Code;
@@ -46,7 +47,7 @@ const ABSTAIN_LEASES: u32 = 10;
 struct Voter {
     id: u64,
     datacenter: Name,
-    /// The voter answers, lacks at most what is in flight, and has room on its disk.
+    /// The voter answers steadily, and [counts](check_member).
     healthy: bool,
 }
 
@@ -63,7 +64,7 @@ struct Rules<'a> {
     preferred: Option<&'a Name>,
     drained: &'a BTreeSet<Name>,
     witnesses: &'a BTreeSet<Name>,
-    /// Whether the leader's disk is full, or hangs.
+    /// Whether the leader's disk is full, hangs, or has damaged entries.
     full: bool,
     stable_for: Duration,
     lost: &'a LostLeaders,
@@ -78,7 +79,7 @@ impl Rules<'_> {
     /// Why the leader moves, if it does.
     fn reason(&self, better: Option<&Better>) -> String {
         match better {
-            _ if self.full => "its disk is full, or hangs".into(),
+            _ if self.full => "its disk is full, hangs, or is damaged".into(),
             _ if self.drained.contains(self.here) => "its datacenter is drained".into(),
             _ if self.witnesses.contains(self.here) => "its datacenter is a witness".into(),
             Some(Better { there, here, .. }) => {
@@ -144,7 +145,7 @@ pub(crate) struct LeaderPlacement {
     pub store: LogStore,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
-    pub full_disks: Arc<FullDisks>,
+    pub voter_reports: Arc<VoterReports>,
     pub superseded: Arc<Superseded>,
     pub demands: Arc<Demands>,
     pub remote: RemoteLog,
@@ -187,7 +188,8 @@ impl LeaderPlacement {
             let preferred =
                 layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
             let (here, witnesses) = (&group.options.datacenter, &layout.witnesses);
-            let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
+            let full = store.is_full() || store.hangs() || store.damage().is_some();
+            let stable_for = group.options.stable_for;
             let (now, others) = (group.env.now(), self.others());
             others
                 .iter()
@@ -258,25 +260,23 @@ impl LeaderPlacement {
 
     /// All voters except this leader.
     fn others(&self) -> Vec<Voter> {
+        let members = info(&self.group, &self.store).members;
         let metrics = self.group.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let membership = metrics.membership_config.membership();
-        let last = metrics.last_log_index.unwrap_or(0);
-        let full = self.store.is_full();
-        let voters = membership.voter_ids().filter(|id| *id != metrics.id).filter_map(|id| {
-            let matched =
-                metrics.replication.as_ref().and_then(|r| r.get(&id)).and_then(|m| m.as_ref());
-            let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&id)).and_then(|at| *at);
-            let healthy = matched.is_some_and(|m| m.index + LAG_MAX >= last)
-                && answered.is_some_and(|at| at.elapsed() < self.group.timers().election_max * 2)
-                && self.leadership.answers().is_steady(
-                    id,
-                    self.group.env.now(),
-                    self.group.timers().election_max,
-                )
-                // Leaders with full disks would otherwise hand over to one another all the time.
-                && self.full_disks.of(id).map_or(!full, |full| !full);
-            Some(Voter { id, datacenter: membership.get_node(&id)?.datacenter.clone(), healthy })
+        let (now, lease) = (self.group.env.now(), self.group.timers().election_max);
+        // Members copy the log from the leader, so a damaged voter leads only in an emergency.
+        let takes_damaged = self.store.is_full() || self.store.hangs();
+        let others = members.into_iter().filter(|member| member.voter && member.raft_id != metrics.id);
+        let voters = others.map(|member| {
+            let id = member.raft_id;
+            let status = self.voter_reports.of(id);
+            let answered = metrics.heartbeat.as_ref().and_then(|answers| *answers.get(&id)?);
+            let healthy = member.matched.is_some()
+                && check_member(&member, status.as_deref()).is_ok()
+                && (takes_damaged || !status.is_some_and(|status| status.is_damaged()))
+                && answered.is_some_and(|at| at.elapsed() < lease * 2)
+                && self.leadership.answers().is_steady(id, now, lease);
+            Voter { id, datacenter: member.datacenter, healthy }
         });
         voters.collect()
     }

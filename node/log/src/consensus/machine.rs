@@ -78,7 +78,7 @@ impl Machine {
             // A truncation removes only entries before itself.
             EntryPayload::Normal(LogCommand::Discard { before }) => {
                 if let Some(last) = (*before).min(entry.log_id.index).checked_sub(1) {
-                    self.truncate(last).await?;
+                    self.truncate(last);
                 }
             }
             EntryPayload::Normal(LogCommand::Drain { datacenters }) => {
@@ -109,16 +109,15 @@ impl Machine {
         }
     }
 
-    async fn truncate(&mut self, last: u64) -> io::Result<()> {
+    fn truncate(&mut self, last: u64) {
         if self.state.truncated.is_some_and(|id| id.index >= last) {
-            return Ok(());
+            return;
         }
         // After a restart, an entry that is applied again may be purged already.
-        if let Some(id) = self.store.log_id(last).await? {
+        if let Some(id) = self.store.log_id(last) {
             self.state.truncated = Some(id);
             forget_before(&mut self.state.memberships, id);
         }
-        Ok(())
     }
 
     fn publish(&self) {

@@ -11,7 +11,7 @@ pub(crate) mod election;
 pub(crate) mod envelope;
 mod first_copies;
 pub(crate) mod fitness;
-pub(crate) mod full_disks;
+pub(crate) mod voter_reports;
 pub(crate) mod group;
 pub(crate) mod group_changes;
 pub(crate) mod heartbeat;

@@ -596,7 +596,7 @@ impl Client {
             .filter(|voted| voted.vote.leader_id == request.vote.leader_id && !voted.is_outdated);
         let Some(Voted { vote, last, reads, .. }) = voted else { return Ok(None) };
         let answer = match last.filter(|_| reads == self.network.accepted().reads) {
-            Some(last) => search::answer(last, request, &self.network.shared.store).await?,
+            Some(last) => search::answer(last, request, &self.network.shared.store),
             None => None,
         };
 

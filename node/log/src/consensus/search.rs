@@ -12,24 +12,24 @@
 use crate::storage::store::LogStore;
 use crate::types::{LogId, LogTypes};
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, ConflictHint};
-use std::io;
 
 /// The answer to a probe for a voter whose log ends with `voter_last`. It acknowledges none of the
 /// probe's entries. None if only the voter can answer.
-pub async fn answer(
+pub fn answer(
     voter_last: LogId,
     probe: &AppendEntriesRequest<LogTypes>,
     store: &LogStore,
-) -> io::Result<Option<AppendResult<LogTypes>>> {
-    let Some(prev) = probe.prev_log_id.filter(|_| !probe.entries.is_empty()) else {
-        return Ok(None);
-    };
+) -> Option<AppendResult<LogTypes>> {
+    if probe.entries.is_empty() {
+        return None;
+    }
+    let prev = probe.prev_log_id?;
     if prev == voter_last {
-        return Ok(Some(Ok(Some(prev))));
+        return Some(Ok(Some(prev)));
     }
 
     let is_behind =
-        voter_last.index < prev.index && store.log_id(voter_last.index).await? == Some(voter_last);
+        voter_last.index < prev.index && store.log_id(voter_last.index) == Some(voter_last);
     let hint = Some(ConflictHint::new(vec![voter_last]));
-    Ok(is_behind.then_some(Err(AppendError::Conflict { log_id: prev, hint })))
+    is_behind.then_some(Err(AppendError::Conflict { log_id: prev, hint }))
 }

@@ -1,38 +1,49 @@
-//! Full disks: a leader whose disk is full accepts no more proposals, and hands over to a healthy
+//! What the other voters report to the leader, which judges them by that.
+//!
+//! A leader whose disk is full accepts no more proposals, and hands over to a healthy
 //! voter (see [`super::leader_placement`]). When the disks of a majority are full, no leader
 //! accepts proposals. The log's own commands are still accepted: a truncation frees space.
 
 use super::group::Group;
 use super::network::Network;
 use crate::storage::store::LogStore;
-use crate::types::LogNode;
 use beam_wire::ids::Name;
-use beam_wire::message::log::LogStatus;
+use beam_wire::message::log::{LogStatus, LogStatusReply};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How often a leader asks the other voters.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// How long a healthy one may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(900);
+/// A report counts for this long, so that one lost answer changes nothing.
+const FRESH_FOR: Duration = Duration::from_secs(3);
 
-/// Which voters have full disks, as far as this node knows while it leads.
-pub(crate) struct FullDisks {
+/// The newest status of each other voter, while this node leads.
+pub(crate) struct VoterReports {
     group: Group,
     store: LogStore,
-    /// The other voters' reports of whether their disks are full, by Raft id.
-    others: Mutex<BTreeMap<u64, bool>>,
+    /// By Raft id, each with the time of its arrival.
+    others: Mutex<Reports>,
 }
 
-impl FullDisks {
+type Reports = BTreeMap<u64, (Instant, Arc<LogStatusReply>)>;
+
+impl VoterReports {
     pub fn new(group: Group, store: LogStore) -> Self {
         Self { group, store, others: Mutex::default() }
     }
 
-    /// Whether the disk of another voter is full, if it has reported that.
-    pub fn of(&self, id: u64) -> Option<bool> {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner).get(&id).copied()
+    /// The status of another voter, if it responds.
+    pub fn of(&self, id: u64) -> Option<Arc<LogStatusReply>> {
+        let (arrived, status) = self.others().get(&id).cloned()?;
+        (self.group.env.now() < arrived + FRESH_FOR).then_some(status)
+    }
+
+    fn others(&self) -> MutexGuard<'_, Reports> {
+        self.others.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The nodes whose full disks make this leader refuse proposals; none if it accepts them.
@@ -41,7 +52,7 @@ impl FullDisks {
         let others = self.group.other_voters();
         let full = others
             .iter()
-            .filter(|(id, _)| self.of(**id) == Some(true))
+            .filter(|(id, _)| self.of(**id).is_some_and(|status| status.full))
             .map(|(_, node)| node.node.clone());
         let me = &self.group.options.node;
         let is_voter = self.group.is_voter();
@@ -55,25 +66,26 @@ impl FullDisks {
     }
 }
 
-/// While this node leads, asks the other voters whether their disks are full.
-pub(crate) async fn run(full_disks: Arc<FullDisks>, network: Network) {
-    let group = &full_disks.group;
+/// While this node leads, asks the other voters for their status.
+pub(crate) async fn run(reports: Arc<VoterReports>, network: Network) {
+    let group = &reports.group;
     let mut changes = group.changes();
     loop {
         changes.current();
         let voters = if group.is_leader() { group.other_voters() } else { BTreeMap::new() };
-        let asked = voters.iter().map(|(id, node)| ask(&network, *id, node));
-        let full = futures::future::join_all(asked).await.into_iter().flatten().collect();
-        *full_disks.others.lock().unwrap_or_else(PoisonError::into_inner) = full;
+        reports.others().retain(|id, _| voters.contains_key(id));
+        let asked = voters.into_iter().map(|(id, voter)| {
+            let (reports, network) = (&reports, &network);
+            async move {
+                if let Ok(status) = network.ask(&voter.node, &LogStatus, ANSWER_WITHIN).await {
+                    reports.others().insert(id, (group.env.now(), Arc::new(status)));
+                }
+            }
+        });
+        futures::future::join_all(asked).await;
         // At once after an election.
         if let Ok(Err(_)) = group.env.timeout(ASK_EVERY, changes.changed()).await {
             return;
         }
     }
-}
-
-/// Whether the voter reports a full disk; none if it does not answer.
-async fn ask(network: &Network, id: u64, node: &LogNode) -> Option<(u64, bool)> {
-    let status = network.ask(&node.node, &LogStatus, ANSWER_WITHIN).await.ok()?;
-    Some((id, status.full))
 }

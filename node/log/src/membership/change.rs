@@ -12,16 +12,18 @@ use crate::consensus::layout::Layout;
 use crate::consensus::network::QUICK;
 use crate::consensus::transfer::Transfers;
 use crate::forward::Forwarder;
-use crate::types::{LogCommand, LogNode, LogTypes};
+use crate::info::info;
+use crate::status::Status;
+use crate::types::{LogCommand, LogTypes};
+use beam_control::redundancy::{Shortfall, check_member};
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Identity;
 use beam_wire::ids::{LogIndex, Name, Version};
-use beam_wire::message::log::{Change, LogChange, LogChangeReply, LogInfo, LogStatus};
+use beam_wire::message::log::{Change, LogChange, LogChangeReply, LogInfo, LogStatus, Member};
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{LogIdOptionExt, ServerState};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -42,6 +44,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Changes {
     pub forwarder: Forwarder,
     pub transfers: Arc<Transfers>,
+    pub status: Status,
 }
 
 /// Plans a change, and makes it if the call says so.
@@ -81,7 +84,7 @@ impl Changes {
                 return Err(CallError::never(Code::Conflict, message));
             }
             let forbidden = plan.refused.as_ref().filter(|_| !apply.force);
-            if let Some(why) = plan.impossible.as_ref().or(forbidden) {
+            if let Some(why) = plan.impossible.as_ref().map(|why| &why.message).or(forbidden) {
                 return Err(CallError::never(Code::Invalid, why.clone()));
             }
             let written = match step {
@@ -153,18 +156,12 @@ impl Changes {
     ) -> Result<Option<PlanInput>, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         let epoch = readiness.epoch()?;
-        let (membership, at, last, leader, matched) = {
+        let (membership, at, last, leader) = {
             let metrics = group.raft.metrics();
             let metrics = metrics.borrow_watched();
             if metrics.state != ServerState::Leader {
                 return Ok(None);
             }
-            let matched: BTreeMap<u64, Option<u64>> = metrics
-                .replication
-                .iter()
-                .flatten()
-                .map(|(id, at)| (*id, at.as_ref().map(|at| at.index)))
-                .collect();
             let config = &metrics.membership_config;
             let at = config.log_id().index().unwrap_or(0);
             (
@@ -172,17 +169,15 @@ impl Changes {
                 at,
                 metrics.last_log_index.unwrap_or(0),
                 metrics.id,
-                matched,
             )
         };
-        let nodes: Vec<(u64, LogNode)> =
-            membership.nodes().map(|(id, node)| (*id, node.clone())).collect();
-        let healths = nodes.iter().map(|(id, node)| async {
-            let (responds, full) =
-                if *id == leader { (true, false) } else { self.ask_member(*id, &node.node).await };
-            let matched =
-                if *id == leader { Some(last) } else { matched.get(id).copied().flatten() };
-            (*id, Health { matched, responds, full })
+        let members = info(group, &readiness.store).members;
+        let healths = members.iter().map(|member| async {
+            let mut health = self.health(member).await;
+            if member.raft_id == leader {
+                health.matched = Some(last);
+            }
+            (member.raft_id, health)
         });
         let subject = match change {
             Some(Change::Add { node, .. } | Change::Replace { node }) => Some(node),
@@ -211,12 +206,17 @@ impl Changes {
         }))
     }
 
-    /// Whether a member responds under its Raft id, and whether its disk is full.
-    async fn ask_member(&self, raft_id: u64, node: &Name) -> (bool, bool) {
-        match self.forwarder.network.ask(node, &LogStatus, ANSWER_WITHIN).await {
-            Ok(status) => (status.info.raft_id == raft_id && !status.has_older_disk(), status.full),
-            // An older version of Beam, which runs.
-            Err(e) => (e.code == Code::UnknownKind, false),
+    /// Asks a member for its status, and judges it.
+    async fn health(&self, member: &Member) -> Health {
+        let status = match member.raft_id == self.group().id() {
+            true => Some(self.status.get().await),
+            false => self.forwarder.network.ask(&member.node, &LogStatus, ANSWER_WITHIN).await.ok(),
+        };
+        let shortfall = check_member(member, status.as_ref()).err();
+        Health {
+            matched: member.matched.map(|index| index.0),
+            responds: !matches!(shortfall, Some(Shortfall::Silent | Shortfall::LostLog)),
+            shortfall,
         }
     }
 

@@ -8,7 +8,8 @@
 use super::plan::{
     Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning,
 };
-use crate::types::{LAG_MAX, LogNode, LogTypes, Membership};
+use crate::types::{LogNode, LogTypes, Membership};
+use beam_control::redundancy::Shortfall;
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName};
 use beam_wire::probe::{Bug, is_planted};
@@ -24,8 +25,8 @@ pub struct Health {
     pub matched: Option<u64>,
     /// Whether it responds, under this Raft id.
     pub responds: bool,
-    /// Whether its disk is full.
-    pub full: bool,
+    /// Why a quorum cannot count on it, although it may respond.
+    pub shortfall: Option<Shortfall>,
 }
 
 /// The node that a change adds or replaces, as it reports itself.
@@ -138,7 +139,7 @@ pub fn exchange(known: &PlanInput, dead: u64, spare: u64) -> Option<ChangeMember
     let is_free = !voters.contains(&spare)
         && known.ids_of(node).len() == 1
         && !known.read_regions.contains(datacenter);
-    let is_fit = known.caught_up(spare) && !known.health(spare).full;
+    let is_fit = known.counts(spare);
     let staying = BTreeSet::from_iter(voters.iter().copied().filter(|id| *id != dead));
     let has_majority =
         staying.len() < voters.len() && known.responding(&staying) >= quorum(voters).size();
@@ -174,10 +175,15 @@ impl PlanInput {
         voters.iter().filter(|id| self.responds(**id)).count()
     }
 
-    /// Whether it lacks at most what is in flight.
-    fn caught_up(&self, id: u64) -> bool {
-        let matched = |m: u64| m + LAG_MAX >= self.last;
-        id == self.leader || (self.responds(id) && self.health(id).matched.is_some_and(matched))
+    /// Whether a quorum can count on it now.
+    fn counts(&self, id: u64) -> bool {
+        let Health { matched, shortfall, .. } = self.health(id);
+        self.responds(id) && matched.is_some() && shortfall.is_none()
+    }
+
+    /// How many of these a quorum can count on.
+    fn counting(&self, voters: &BTreeSet<u64>) -> usize {
+        voters.iter().filter(|id| self.counts(**id)).count()
     }
 
     fn nodes(&self) -> BTreeMap<u64, LogNode> {
@@ -195,7 +201,7 @@ impl PlanInput {
         let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
         let can = |id: &u64| {
             *id != self.leader
-                && self.caught_up(*id)
+                && self.counts(*id)
                 && at(id).is_some_and(|dc| !drained.contains(dc))
         };
         let matched = |id: &u64| self.health(*id).matched;
@@ -272,7 +278,7 @@ impl<'a> Draft<'a> {
         }
         learners.iter().try_for_each(|id| self.may_vote(*id))?;
         self.voters.extend(&learners);
-        self.check_majorities(&learners)?;
+        self.check_majorities()?;
         if !self.have_caught_up(&learners) {
             return Ok(MembershipStep::Wait);
         }
@@ -302,7 +308,11 @@ impl<'a> Draft<'a> {
         if voters.is_empty() {
             return Ok(MembershipStep::Members(ChangeMembers::RemoveNodes(ids)));
         }
-        self.check_majorities(&BTreeSet::new())?;
+        self.check_majorities()?;
+        let (of, left) = (quorum(&self.voters), self.known.counting(&self.voters));
+        if left < of.size() {
+            self.refused.get_or_insert(Refusal::TooFewCount { left, of });
+        }
         if ids.contains(&self.known.leader) {
             return Ok(self.transfer_first());
         }
@@ -339,7 +349,7 @@ impl<'a> Draft<'a> {
         self.may_vote(new)?;
         self.voters.retain(|id| !old.contains(id));
         self.voters.insert(new);
-        self.check_majorities(&[new].into())?;
+        self.check_majorities()?;
         self.notes.push(Note::Replaces { node, new, old: old.clone() });
         if !learns_already {
             return Ok(MembershipStep::Members(learns));
@@ -399,7 +409,7 @@ impl<'a> Draft<'a> {
         let is_off = |id: &u64| self.nodes.get(id).is_some_and(|n| drained.contains(&n.datacenter));
         let rest: BTreeSet<u64> = self.voters.iter().copied().filter(|id| !is_off(id)).collect();
         let leads_there = is_off(&self.known.leader);
-        let (of, left) = (quorum(&self.voters), self.known.responding(&rest));
+        let (of, left) = (quorum(&self.voters), self.known.counting(&rest));
         if already {
             self.notes.push(Note::DrainedAlready { datacenter: datacenter.clone() });
         } else if left < of.size() {
@@ -468,8 +478,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Checks the new voters; `newcomers` were not voters before.
-    fn check_majorities(&mut self, newcomers: &BTreeSet<u64>) -> Result<(), Impossible> {
+    /// Checks the new voters.
+    fn check_majorities(&mut self) -> Result<(), Impossible> {
         let (of, responding) = (quorum(&self.voters), self.known.responding(&self.voters));
         if responding < of.size() {
             let down =
@@ -496,19 +506,16 @@ impl<'a> Draft<'a> {
         if responding < voters {
             self.warnings.push(Warning::VotersDown { responding, voters });
         }
-        for id in newcomers.iter().filter(|id| self.known.health(**id).full) {
-            self.warnings.push(Warning::DiskFull { node: self.name(*id) });
-        }
         Ok(())
     }
 
     /// Whether all of these may vote or lead now; otherwise records their progress as what the plan
     /// waits for.
     fn have_caught_up(&mut self, ids: &BTreeSet<u64>) -> bool {
-        let behind = ids.iter().copied().filter(|id| !self.known.caught_up(*id)).map(|id| {
-            let Health { matched, responds, .. } = self.known.health(id);
+        let behind = ids.iter().copied().filter(|id| !self.known.counts(*id)).map(|id| {
+            let Health { matched, responds, shortfall } = self.known.health(id);
             let entries = responds.then(|| matched.map_or(0, |m| m + 1));
-            Behind { node: self.name(id), entries, of: self.known.last + 1 }
+            Behind { node: self.name(id), entries, of: self.known.last + 1, shortfall }
         });
         let behind: Vec<Behind> = behind.collect();
         let caught_up = behind.is_empty();
@@ -592,6 +599,7 @@ impl<'a> Draft<'a> {
             raft_id: *id,
             voter: voters.contains(id),
             matched: self.known.health(*id).matched.map(LogIndex),
+            lag: None,
         };
         let mut members: Vec<Member> = nodes.iter().map(member).collect();
         members.sort_by(|a, b| {

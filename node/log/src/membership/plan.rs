@@ -1,6 +1,7 @@
 //! A plan for a change of the log's members, of its leader or of the drained datacenters, as data.
 //! [`super::members`] makes it, [`super::text`] turns it into sentences.
 
+use beam_control::redundancy::Shortfall;
 use beam_wire::ids::{Epoch, Name};
 use beam_wire::message::log::Member;
 use std::collections::BTreeSet;
@@ -106,9 +107,6 @@ pub enum Warning {
         responding: usize,
         voters: usize,
     },
-    DiskFull {
-        node: Name,
-    },
     /// The leader will return to the preferred datacenter.
     PreferredElsewhere {
         preferred: Name,
@@ -136,6 +134,7 @@ pub struct Behind {
     pub entries: Option<u64>,
     /// The entries of the log.
     pub of: u64,
+    pub shortfall: Option<Shortfall>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -144,6 +143,8 @@ pub enum Refusal {
     Fatal(Vec<FatalDatacenter>),
     /// Without these datacenters there is no quorum.
     NoQuorumWithout { drained: BTreeSet<Name>, left: usize, of: Quorum },
+    /// Too few of the remaining voters take new entries.
+    TooFewCount { left: usize, of: Quorum },
     /// A log node outside these datacenters is down already.
     DownAlready { node: Name, drained: BTreeSet<Name> },
 }

@@ -17,6 +17,8 @@ use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::info::info;
 use crate::recovery::damage::{self, Service};
+use crate::recovery::old_files;
+use crate::status::Leaving;
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::store::LogStore;
@@ -25,7 +27,6 @@ use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::Name;
-use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use beam_wire::message::log::{Apply, Change, LogChange, LogInfo, LogInfoReply, LogTail, Member};
 use beam_wire::message::repairs::{Action, Record};
 use beam_wire::probe::{Branch, reached};
@@ -54,6 +55,7 @@ pub(crate) struct Rejoin {
     pub disk: Arc<dyn Disk>,
     pub restart: watch::Sender<Option<String>>,
     pub remote: RemoteLog,
+    pub leaving: Arc<Leaving>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,7 +88,7 @@ impl Rejoin {
                 }
             } else if std::mem::take(&mut has_marker) {
                 self.remove_marker().await;
-            } else if let Err(why) = self.repair_scanned_damage().await {
+            } else if let Err(why) = self.repair_damage().await {
                 tracing::info!("this node cannot rebuild its log yet: {why}");
             }
         }
@@ -103,15 +105,11 @@ impl Rejoin {
         ids.next() == Some(own.raft_id) && ids.next().is_none()
     }
 
-    async fn repair_scanned_damage(&self) -> Result<(), String> {
-        let Some(found) =
-            self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE))
-        else {
-            return Ok(());
-        };
+    async fn repair_damage(&self) -> Result<(), String> {
+        let Some(found) = self.store.damage() else { return Ok(()) };
         let Group { env, options, .. } = &self.group;
-        damage::permit_rebuild(env, &self.remote, &options.node, Service::InService, &found)
-            .await?;
+        let service = Service::InService(&self.leaving.to_rebuild);
+        damage::permit_rebuild(env, &self.remote, &options.node, service, &found.finding).await?;
         reached(Branch::DamagedLogRebuilt);
         self.archive("damaged").await.map_err(|error| error.message)
     }
@@ -184,7 +182,11 @@ impl Rejoin {
         let (disk, marker) = (self.disk.clone(), RejoinMarker::RemovingOldLog(former));
         let failed =
             |why: String| CallError::never(Code::Storage, format!("cannot archive its log: {why}"));
-        let written = self.group.env.blocking(move || rejoin_marker::write(&*disk, &marker)).await;
+        let write = move || {
+            old_files::make_way(&*disk)?;
+            rejoin_marker::write(&*disk, &marker)
+        };
+        let written = self.group.env.blocking(write).await;
         written.map_err(|e| failed(e.to_string()))?;
         self.disk.settled().await.map_err(|e| failed(e.to_string()))?;
         self.restart.send_replace(Some(format!(
@@ -304,6 +306,7 @@ mod tests {
             raft_id,
             voter,
             matched: None,
+            lag: None,
         }
     }
 

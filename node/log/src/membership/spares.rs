@@ -5,13 +5,18 @@
 //! The silence of a voter counts only while such a learner responds and the datacenter is not
 //! drained. Otherwise it says nothing about that one machine: after an outage of the whole
 //! datacenter, the spare may merely have started first.
+//!
+//! Followers count it, too, by what their leader reports. So a new leader does not begin anew.
 
 use super::change::Changes;
 use super::members::{self, FormerVoters};
 use crate::consensus::leadership::Leadership;
+use crate::forward::Forwarder;
+use crate::info::info;
 use crate::types::LogNode;
 use beam_remote::log::RemoteLog;
 use beam_wire::CallError;
+use beam_wire::message::log::{LogStatus, Member};
 use beam_wire::message::repairs::Action;
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::time::display_duration;
@@ -20,7 +25,6 @@ use openraft::async_runtime::WatchReceiver;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The pause after an attempt, in which the members settle.
@@ -41,21 +45,19 @@ type Pair = (u64, u64);
 impl Spares {
     pub async fn run(self) {
         let group = &self.changes.forwarder.group;
-        let mut since: BTreeMap<Pair, Instant> = BTreeMap::new();
+        let mut silences: BTreeMap<Pair, Duration> = BTreeMap::new();
         loop {
             group.env.sleep(LOOK_EVERY).await;
-            let now = group.env.now();
-            since = self
-                .pairs()
-                .into_iter()
-                .map(|pair| (pair, since.get(&pair).copied().unwrap_or(now)))
-                .collect();
-            if since.is_empty() {
+            let pairs = if group.is_leader() { self.pairs() } else { self.leaders_pairs().await };
+            let Some(pairs) = pairs else { continue };
+            let longer = |pair| (pair, silences.get(&pair).map_or(Duration::ZERO, |s| *s + LOOK_EVERY));
+            silences = pairs.into_iter().map(longer).collect();
+            if silences.is_empty() || !group.is_leader() {
                 continue;
             }
 
             let Some(patience) = group.options.layout().spare_after else { continue };
-            for (pair, _) in since.iter().filter(|(_, since)| now >= **since + patience) {
+            for (pair, _) in silences.iter().filter(|(_, silence)| **silence >= patience) {
                 match self.exchange(*pair, patience).await {
                     Ok(false) => continue,
                     Ok(true) => {}
@@ -69,15 +71,46 @@ impl Spares {
         }
     }
 
-    /// Returns the pairs of a silent voter and a learner that could replace it. There are none
-    /// unless this node leads.
-    fn pairs(&self) -> Vec<Pair> {
+    /// The pairs by the connections that the leader reports. Returns none if it does not respond.
+    async fn leaders_pairs(&self) -> Option<Vec<Pair>> {
+        let Forwarder { group, network, readiness } = &self.changes.forwarder;
+        let own = info(group, &readiness.store);
+        let (voters, learners): (Vec<&Member>, Vec<&Member>) =
+            own.members.iter().partition(|member| member.voter);
+        if learners.is_empty() {
+            return Some(Vec::new());
+        }
+        let leader = network.ask(own.leader.as_ref()?, &LogStatus, LOOK_EVERY).await.ok()?;
+        if !leader.info.leads() {
+            return None;
+        }
+
+        let responds = |member: &Member| {
+            member.node == leader.info.node
+                || leader.round_trips.iter().any(|to| to.node == member.node)
+        };
+        let mut pairs = Vec::new();
+        for voter in voters.iter().filter(|voter| !responds(voter)) {
+            let could_replace = |learner: &&&Member| {
+                responds(learner)
+                    && learner.datacenter == voter.datacenter
+                    && !leader.drained.contains(&voter.datacenter)
+            };
+            let spares = learners.iter().filter(could_replace);
+            pairs.extend(spares.map(|spare| (voter.raft_id, spare.raft_id)));
+        }
+        Some(pairs)
+    }
+
+    /// As leader, returns the pairs of a silent voter and a learner that could replace it. Returns
+    /// none while this node has not led for long enough to know.
+    fn pairs(&self) -> Option<Vec<Pair>> {
         let (group, store) =
             (&self.changes.forwarder.group, &self.changes.forwarder.readiness.store);
-        if !group.is_leader() {
-            return Vec::new();
-        }
         let (machine, silence_max) = (store.machine(), group.timers().election_max * LEASES_SILENT);
+        if self.leadership.leading_for() <= silence_max {
+            return None;
+        }
         let metrics = group.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
@@ -85,9 +118,8 @@ impl Spares {
             let answered = metrics.heartbeat.as_ref().and_then(|answers| *answers.get(id)?);
             answered.map(|at| at.elapsed())
         };
-        let is_silent = |id: &u64| {
-            *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max
-        };
+        let is_silent =
+            |id: &u64| *id != metrics.id && silence(id).is_none_or(|silence| silence > silence_max);
         let responds = |id: &u64| silence(id).is_some_and(|silence| silence <= silence_max);
         let are_neighbours = |voter: &LogNode, learner: &LogNode| {
             if is_planted(Bug::SpareFromAnywhere) {
@@ -101,11 +133,11 @@ impl Spares {
         });
         let nodes =
             |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
-        pairs
+        let pairs = pairs
             .filter(|pair| {
                 nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))
-            })
-            .collect()
+            });
+        Some(pairs.collect())
     }
 
     /// Returns whether it was attempted.

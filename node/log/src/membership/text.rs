@@ -3,8 +3,11 @@
 use super::plan::{
     Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning,
 };
+use beam_control::redundancy::Shortfall;
 use beam_wire::ids::LogIndex;
 use beam_wire::message::log::Plan;
+use beam_wire::previous_release::NO_ADDRESS;
+use beam_wire::{Complaint, Problem};
 use std::fmt::{self, Display};
 
 impl From<ChangePlan> for Plan {
@@ -20,7 +23,11 @@ impl From<ChangePlan> for Plan {
             warnings: plan.warnings.iter().map(Warning::to_string).collect(),
             waits: plan.waits.map(|waits| waits.to_string()),
             refused: plan.refused.map(|refused| refused.to_string()),
-            impossible: plan.impossible.map(|impossible| impossible.to_string()),
+            impossible: plan.impossible.map(|impossible| Complaint {
+                message: impossible.to_string(),
+                problem: matches!(impossible, Impossible::NoAddress { .. })
+                    .then_some(Problem::NoAddress),
+            }),
         }
     }
 }
@@ -103,7 +110,6 @@ impl Display for Warning {
             Self::VotersDown { responding, voters } => {
                 write!(f, "only {responding} of {voters} voters respond")
             }
-            Self::DiskFull { node } => write!(f, "disk full on {node}"),
             Self::PreferredElsewhere { preferred } => write!(
                 f,
                 "the topology prefers {preferred}: the leader returns there once it has been \
@@ -136,10 +142,13 @@ impl Display for Wait {
 
 impl Display for Behind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, entries, of } = self;
-        match entries {
-            None => write!(f, "{node} is not responding"),
-            Some(entries) => write!(f, "{node} is catching up: {entries} of {of} entries"),
+        let Self { node, entries, of, shortfall } = self;
+        match (entries, shortfall) {
+            (None, _) => write!(f, "{node} is not responding"),
+            (Some(entries), None | Some(Shortfall::Behind(_))) => {
+                write!(f, "{node} is catching up: {entries} of {of} entries")
+            }
+            (Some(_), Some(shortfall)) => write!(f, "{node} {shortfall}"),
         }
     }
 }
@@ -148,6 +157,12 @@ impl Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Fatal(datacenters) => Fatal(datacenters).fmt(f),
+            Self::TooFewCount { left, of } => write!(
+                f,
+                "{left} of the {} remaining voters take new entries, {} needed: see beam status",
+                of.voters,
+                of.size()
+            ),
             Self::NoQuorumWithout { drained, left, of } => {
                 write!(
                     f,
@@ -177,7 +192,7 @@ impl Display for Impossible {
             }
             Self::NoAddress { node } => write!(
                 f,
-                "the leader has no address of {node}: add the node to topology.toml on the \
+                "{NO_ADDRESS} of {node}: add the node to topology.toml on the \
                  leader's machine, and to DNS if the cluster uses it"
             ),
             Self::ReadRegion { node, datacenter } => write!(

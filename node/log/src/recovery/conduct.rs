@@ -280,6 +280,7 @@ async fn change(
                 reply
                     .plan
                     .impossible
+                    .map(|why| why.message)
                     .or(reply.plan.waits)
                     .unwrap_or_else(|| "the change is not complete".into())
             }

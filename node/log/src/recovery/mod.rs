@@ -24,6 +24,7 @@ mod copies;
 pub mod damage;
 pub(crate) mod logs;
 pub mod new_epoch;
+pub mod old_files;
 pub(crate) mod pending_order;
 pub mod plan;
 pub mod rebuild;

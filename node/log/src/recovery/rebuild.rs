@@ -82,7 +82,7 @@ fn read_identity(disk: &dyn Disk) -> Result<FormerIdentity, StoreError> {
 }
 
 /// The first `aside-rebuilt-N-` that no file name begins with.
-fn unused_prefix(disk: &dyn Disk) -> Result<String, StoreError> {
+pub(super) fn unused_prefix(disk: &dyn Disk) -> Result<String, StoreError> {
     let names = disk.list()?;
     let prefixes = (1u64..).map(|n| format!("aside-rebuilt-{n}-"));
     let mut unused =

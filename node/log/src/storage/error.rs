@@ -2,7 +2,7 @@
 
 use beam_disk::DiskSpace;
 use beam_wire::ids::Name;
-use beam_wire::message::log::DAMAGED_LOG;
+use beam_wire::previous_release::DAMAGED_LOG;
 use std::io;
 
 /// The remedy for damaged files.
@@ -41,7 +41,20 @@ pub enum StoreError {
     NoMetadata { file: String },
 }
 
+/// An error that has ended the use of a log.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct Failure {
+    pub message: String,
+    /// The file and its fault, if the files are damaged. Opening them again then cures nothing.
+    pub damage: Option<String>,
+}
+
 impl StoreError {
+    pub(crate) fn failure(&self) -> Failure {
+        Failure { message: self.to_string(), damage: self.is_damage().then(|| self.finding()) }
+    }
+
     pub(crate) fn database(file: &str, source: redb::Error) -> Self {
         match source {
             redb::Error::DatabaseAlreadyOpen => Self::InUse { file: file.into() },
@@ -65,6 +78,7 @@ impl StoreError {
     pub(crate) fn finding(&self) -> String {
         match self {
             Self::Corrupt { file, why } => format!("{file}: {why}"),
+            Self::NoMetadata { file } => format!("{file} exists, but `meta` is missing"),
             other => other.to_string(),
         }
     }

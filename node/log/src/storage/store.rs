@@ -3,6 +3,8 @@
 //! An appended entry is readable at once, from the cache. The writer makes it durable and reports
 //! that later. Older entries are read from the segments, by any number of readers at the same time.
 
+mod commit_times;
+mod damage;
 mod entry_cache;
 mod memberships;
 pub(crate) mod promises;
@@ -12,7 +14,7 @@ mod segment_reader;
 mod shared;
 mod writer;
 
-use super::error::StoreError;
+use super::error::{Failure, StoreError};
 use super::files::change::Change;
 use super::files::metadata::Metadata;
 use super::files::open::{OpenedLog, open};
@@ -26,6 +28,9 @@ use beam_disk::{Disk, DiskSpace};
 use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
+use beam_wire::message::log::Lag;
+use beam_wire::probe::{Bug, is_planted};
+use commit_times::CommitTimes;
 use entry_cache::EntryCache;
 use memberships::Memberships;
 use openraft::storage::RaftLogStorage;
@@ -99,7 +104,11 @@ impl LogStore {
             memberships.push(&entry);
             cache.push(entry);
         }
+        let first = metadata.purged.map_or(0, |id| id.index + 1);
+        let uncommitted = metadata.committed.map_or(0, |id| id.index + 1);
         let state = State {
+            commit_times: CommitTimes::new(first, uncommitted, queue.bytes()?, env.now()),
+            damage: None,
             cache,
             memberships,
             leaders,
@@ -270,7 +279,7 @@ impl LogStore {
     }
 
     /// The newest failure of the disk, or the damage that was found.
-    pub fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<Failure> {
         self.shared.state().failure.clone()
     }
 
@@ -328,9 +337,15 @@ impl LogStore {
         Ok(entries.iter().map(|e| (e.log_id.index, content(e))).collect())
     }
 
-    /// The id of the entry at an index, if the log holds it.
-    pub async fn log_id(&self, index: u64) -> io::Result<Option<LogId>> {
-        Ok(self.entries(index, index, 0).await?.first().map(|e| e.log_id))
+    /// The id of the entry at an index, if the log holds it. This reads no file.
+    pub fn log_id(&self, index: u64) -> Option<LogId> {
+        let state = self.shared.state();
+        if index < state.first() { None } else { state.leaders.log_id(index) }
+    }
+
+    /// The committed entries that a member lacks which has those up to `matched`.
+    pub(crate) fn lag(&self, matched: u64) -> Lag {
+        self.shared.state().commit_times.lag(matched, self.shared.env.now())
     }
 
     /// Saves everything, closes all files, and waits until that is complete. Later calls fail.
@@ -369,13 +384,26 @@ impl LogStore {
     }
 
     /// The entries within `from..=to` that the log holds: at least one if there is one, then as
-    /// many as fit into `max_bytes`. Damage ends the log role.
+    /// many as fit into `max_bytes`. [Damage](damage) among committed entries fails only this read.
     pub(crate) async fn entries(
         &self,
         from: u64,
         to: u64,
         max_bytes: usize,
     ) -> io::Result<Vec<Entry>> {
+        let is_committed = self.state().committed.is_some_and(|id| from <= id.index);
+        let on_failure = |error: StoreError| {
+            if error.is_damage() && is_committed && !is_planted(Bug::OldDamageEndsLog) {
+                self.note_damage(from.max(self.state().first), error.finding());
+            } else {
+                self.report_failure(error);
+            }
+        };
+        self.entries_or(from, to, max_bytes, on_failure).await
+    }
+
+    /// As [`LogStore::entries`], for those that this node must apply. Damage ends the log role.
+    async fn own_entries(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
         self.entries_or(from, to, max_bytes, |error| self.report_failure(error)).await
     }
 
@@ -484,7 +512,7 @@ impl LogStore {
     /// too.
     fn report_failure(&self, error: StoreError) {
         let mut state = self.shared.state();
-        state.failure = Some(error.to_string());
+        state.failure = Some(error.failure());
         if let StoreError::Corrupt { file, why } = error {
             // If this fails, the writer is ending already.
             drop(self.send(&state, Request::new(Change::ReportDamage { file, why }, Report::None)));

@@ -17,6 +17,7 @@ use beam_wire::message::log::{Change, Member, MemberName, Plan};
 use goldenscript::Context;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
+use beam_control::redundancy::Shortfall;
 use std::fmt::Write;
 
 const LAST: u64 = 9999;
@@ -38,7 +39,8 @@ fn cluster(drawing: &str) -> PlanInput {
         let (place, called) = word.split_once('=').unwrap_or((word, word));
         let id: u64 = place[2..].parse().unwrap();
         nodes.insert(id, LogNode { node: name(called), datacenter: name(&place[..2]) });
-        health.insert(id, Health { matched, responds, full: false });
+        let shortfall = (matched < Some(LAST / 2)).then_some(Shortfall::Behind(Default::default()));
+        health.insert(id, Health { matched, responds, shortfall });
         if !learns {
             voters.insert(id);
         }
@@ -127,7 +129,7 @@ impl goldenscript::Runner for Story {
                 return Ok(String::new());
             }
             Command::Full(id) => {
-                known.health.entry(*id).or_default().full = true;
+                known.health.entry(*id).or_default().shortfall = Some(Shortfall::Full);
                 return Ok(String::new());
             }
             Command::HalfDone { old, new } => {

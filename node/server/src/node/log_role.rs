@@ -8,12 +8,11 @@
 use super::roles::Roles;
 use beam_disk::Disk;
 use beam_log::recovery::damage::{self, Service};
+use beam_log::recovery::old_files;
 use beam_log::recovery::rebuild::rebuild;
-use beam_log::{LogError, LogOptions, LogRole};
+use beam_log::{LogError, LogOptions, LogRole, OutOfService};
 use beam_remote::log::RemoteLog;
-use beam_wire::CallError;
 use beam_wire::env::{Env, Watched};
-use beam_wire::message::log::DAMAGED_LOG;
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::quic::{Directory, Peers};
 use beam_wire::resilience::Backoff;
@@ -51,7 +50,7 @@ impl LogStart {
     async fn open(
         &self,
         despite_damage: bool,
-    ) -> Result<Result<Arc<LogRole>, CallError>, LogError> {
+    ) -> Result<Result<Arc<LogRole>, OutOfService>, LogError> {
         let LogStart { env, options, peers, directory, disk, genesis, roles, .. } = self;
         let starting = LogRole::start(
             env,
@@ -65,25 +64,26 @@ impl LogStart {
             Ok(role) => Ok(role),
             Err(error) => Err(error.outage(despite_damage).ok_or(error)?),
         };
-        if let Err(refusal) = &role
+        let refusal = role.as_ref().err().map(|outage| outage.refusal.clone());
+        if let Some(refusal) = &refusal
             && roles.running().log_outage.as_ref() != Some(refusal)
         {
             tracing::error!("{}", refusal.message);
         }
         roles.start(|running| {
-            (running.log, running.log_outage) = (role.clone().ok(), role.clone().err())
+            (running.log, running.log_outage) = (role.clone().ok(), refusal)
         });
         Ok(role)
     }
 
     /// Ends only with an error that is not of the disk.
-    async fn keep_running(self, mut role: Result<Arc<LogRole>, CallError>) -> Result<(), LogError> {
+    async fn keep_running(self, mut role: Result<Arc<LogRole>, OutOfService>) -> Result<(), LogError> {
         let mut pause = BETWEEN_ATTEMPTS;
         loop {
             let began = self.env.now();
-            let refusal = match role {
+            let OutOfService { refusal, damage } = match role {
                 Ok(role) => self.until_failed(role).await,
-                Err(refusal) => refusal,
+                Err(outage) => outage,
             };
             if is_planted(Bug::LogStaysClosed) {
                 return std::future::pending().await;
@@ -95,9 +95,9 @@ impl LogStart {
 
             // Dropping the role closes its files.
             self.roles
-                .start(|running| (running.log, running.log_outage) = (None, Some(refusal.clone())));
-            if refusal.message.contains(DAMAGED_LOG) {
-                self.rebuild(&refusal.message).await;
+                .start(|running| (running.log, running.log_outage) = (None, Some(refusal)));
+            if let Some(finding) = damage {
+                self.rebuild(&finding).await;
             }
             role = self.open(true).await?;
             if role.is_ok() {
@@ -125,7 +125,11 @@ impl LogStart {
 
         let disk = self.disk.clone();
         let rebuilding = async {
-            let rebuilt = env.blocking(move || rebuild(&*disk, false)).await?;
+            let set_aside = move || {
+                old_files::make_way(&*disk)?;
+                rebuild(&*disk, false)
+            };
+            let rebuilt = env.blocking(set_aside).await?;
             self.disk.settled().await?;
             anyhow::Ok(rebuilt)
         };
@@ -142,7 +146,7 @@ impl LogStart {
     }
 
     /// Passes on the role's wish to restart the node, and returns when its disk has failed.
-    async fn until_failed(&self, role: Arc<LogRole>) -> CallError {
+    async fn until_failed(&self, role: Arc<LogRole>) -> OutOfService {
         let restarting = async {
             let why = role.restart().await;
             self.restart.update(|restart| *restart = Some(why));
@@ -150,7 +154,7 @@ impl LogStart {
         };
         tokio::select! { biased;
             never = restarting => never,
-            refusal = role.failed() => refusal,
+            outage = role.failed() => outage,
         }
     }
 }

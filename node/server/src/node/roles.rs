@@ -284,7 +284,9 @@ impl Roles {
 
     pub fn refusal(&self) -> CallError {
         if let Some(state) = self.restoring() {
-            return state.refusal();
+            let message = beam_wire::previous_release::restoring_sentence(&state);
+            let problem = beam_wire::Problem::Restoring(state.into());
+            return CallError::elsewhere(Code::Unavailable, message).with_problem(problem);
         }
         let message =
             format!("node {} is starting, or doesn't have the role for this call", self.hello.name);

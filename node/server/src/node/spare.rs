@@ -67,7 +67,7 @@ impl Spare {
                 let (reports, log) =
                     join(self.nodes.survey(), self.nodes.log_state(&own.datacenter, &self.log))
                         .await;
-                if let Some(takeover) = watch.look(env.now() - began, own, &topology, &reports, log)
+                if let Some(takeover) = watch.look(env.now() - began, own, &topology, &known.repairs, &reports, log)
                 {
                     self.take_over(takeover, patience).await;
                 }
@@ -100,7 +100,7 @@ impl Spare {
         if held.is_empty() || held == own.serves || !repairs.has_lost(&self.name, &held) {
             return;
         }
-        let reports = self.nodes.survey().await;
+        let reports = self.nodes.survey_paces().await;
         if !is_surplus(own, &held, topology, &reports) && !is_planted(Bug::ReplacedViewLeavesEarly)
         {
             return;

@@ -1,6 +1,8 @@
 //! A node that is told to stop can wait for its turn: until the others keep the quorum and its
 //! partitions without it.
 //!
+//! The others are judged by [one rule](beam_control::redundancy), and by what they do now.
+//!
 //! No node hands out turns. A node first says that it leaves, then asks the others, and counts only
 //! those that do not say so. Of two that do this at once, at least one therefore sees the other. It
 //! takes its word back, and tries again after a random time.
@@ -8,13 +10,17 @@
 use super::config::ConfigChecks;
 use super::readiness::Readiness;
 use super::roles::{Roles, Running};
-use beam_control::turns::{Duties, Staying};
+use beam_control::redundancy::{self, Duties, Goal, LogSurvey, PATIENCE, Staying, view_version};
+use beam_control::repartition::{NodeReport, Nodes};
+use beam_remote::log::RemoteLog;
+use beam_view::ViewRole;
 use beam_wire::env::Env;
 use beam_wire::message::turn::{NodeTurn, Standing};
 use beam_wire::quic::Lane;
 use beam_wire::topology::LiveTopology;
-use beam_wire::{Code, Name};
-use futures::future::join_all;
+use beam_wire::{Name, Version};
+use futures::future::{join, join_all};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -35,6 +41,8 @@ pub struct Turn {
     has_settled: bool,
     unready_since: Option<Instant>,
     is_leaving: bool,
+    /// The node waits in a terminating pod, whose mounted files get no updates.
+    pub has_frozen_files: bool,
 }
 
 impl Turn {
@@ -67,6 +75,7 @@ pub(super) struct Leaver<'a> {
     pub env: &'a Env,
     pub name: &'a Name,
     pub roles: &'a Roles,
+    pub log: &'a RemoteLog,
     pub topology: &'a LiveTopology,
 }
 
@@ -90,16 +99,23 @@ impl Leaver<'_> {
     /// Takes the turn, or returns why the node cannot have it.
     async fn claim(&self) -> Option<String> {
         // A claim that is bound to fail would only keep others from their turn.
-        let mut obstacle = self.obstacle().await;
+        let mut obstacle = self.obstacle(Goal::Newest).await;
         if obstacle.is_none() {
-            self.roles.turn.update(|turn| turn.is_leaving = true);
-            obstacle = self.obstacle().await;
+            self.announce(true);
+            obstacle = self.obstacle(Goal::NewEntry).await;
         }
-        self.roles.turn.update(|turn| turn.is_leaving = obstacle.is_none());
+        self.announce(obstacle.is_none());
         obstacle
     }
 
-    async fn obstacle(&self) -> Option<String> {
+    fn announce(&self, is_leaving: bool) {
+        self.roles.turn.update(|turn| turn.is_leaving = is_leaving);
+        if let Some(log) = &self.roles.running().log {
+            log.set_stopping(is_leaving);
+        }
+    }
+
+    async fn obstacle(&self, goal: Goal) -> Option<String> {
         let topology = self.topology.get();
         let own = topology.node(self.name)?;
         let unready_since = self.roles.turn.read(|turn| turn.unready_since);
@@ -113,14 +129,64 @@ impl Leaver<'_> {
         };
 
         let network = self.roles.running().config.clone()?;
-        let asked = duties.deputies(own, &topology).into_iter().map(async |node| {
-            let standing =
-                self.env.timeout(ANSWER_WITHIN, self.ask(&network, &node)).await.ok()??;
+        let deputies = duties.deputies(own, &topology);
+        if deputies.is_empty() {
+            return None;
+        }
+        let newest = goal.take(self.env, self.log).await.ok();
+        let of_log = async {
+            let goal = if duties.needs_quorum() { newest? } else { return None };
+            Some(LogSurvey::take(self.env, self.log, Some(goal)).await)
+        };
+        let (of_log, staying) = join(of_log, self.staying(&network, deputies, newest)).await;
+        duties.obstacle(own, &topology, of_log.as_ref().and_then(LogSurvey::voters), &staying)
+    }
+
+    /// The deputies that stay, each with the ranges of its views that count.
+    async fn staying(
+        &self,
+        network: &ConfigChecks,
+        deputies: BTreeSet<Name>,
+        newest: Option<Version>,
+    ) -> Staying {
+        let view = self.roles.running().view.clone();
+        let goal = match view {
+            Some(view) => self.own_version(&view, newest).await,
+            None => None,
+        };
+        let nodes = Nodes {
+            env: self.env.clone(),
+            peers: network.peers.clone(),
+            directory: network.directory.clone(),
+        };
+        let asked = deputies.into_iter().map(|node| async {
+            let standing = self.env.timeout(ANSWER_WITHIN, self.ask(network, &node)).await.ok()??;
             let Standing::Stays(serves) = standing else { return None };
-            Some((node, serves))
+            let counting = match goal {
+                Some(goal) if !serves.is_empty() => {
+                    let report = nodes.paces_of(&node, goal).await;
+                    report.iter().flat_map(NodeReport::counting).flatten().cloned().collect()
+                }
+                _ => serves,
+            };
+            Some((node, counting))
         });
-        let staying = Staying::from_iter(join_all(asked).await.into_iter().flatten());
-        duties.obstacle(own, &topology, &staying)
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// What the views of this node have applied, once they have had the time to reach the newest
+    /// version. A replica that gets as far is as good as they are, also while the log has no quorum.
+    async fn own_version(&self, view: &ViewRole, newest: Option<Version>) -> Option<Version> {
+        let deadline = self.env.now() + PATIENCE;
+        loop {
+            let reply = view.reply(false).await;
+            let (epoch, index) = reply.instances.iter().map(|own| view_version(&own.status)).max()?;
+            let applied = Version { epoch: epoch?, index };
+            if Some(applied) >= newest || self.env.now() >= deadline {
+                return Some(applied);
+            }
+            self.env.sleep(redundancy::LOOK_EVERY).await;
+        }
     }
 
     async fn duties(&self) -> Duties {
@@ -143,12 +209,6 @@ impl Leaver<'_> {
     async fn ask(&self, network: &ConfigChecks, node: &Name) -> Option<Standing> {
         let peer =
             network.peers.peer(&network.directory.find(node)?.target(), Lane::Calls).await.ok()?;
-        match peer.ask(&NodeTurn, self.env.now() + ANSWER_WITHIN).await {
-            // A node of an earlier release takes no turns.
-            Err(error) if error.code == Code::UnknownKind => {
-                Some(Standing::Stays(peer.info().hello.serves.clone()))
-            }
-            standing => standing.ok(),
-        }
+        peer.ask(&NodeTurn, self.env.now() + ANSWER_WITHIN).await.ok()
     }
 }

@@ -1,7 +1,7 @@
 //! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that
 //! means.
 
-use super::MemoryPlan;
+use super::{MemoryPlan, limits};
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::{PAUSE_MIN, SAMPLE_EVERY, Samples, UNSAVED_MAX};
 use beam_wire::env::Env;
@@ -11,6 +11,7 @@ use beam_wire::message::vitals::{Ailment, Counters, Packets};
 use beam_wire::quic::Peers;
 use beam_wire::{Name, Role};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ const TICK: Duration = Duration::from_millis(250);
 const SPACE_WITHIN: Duration = Duration::from_millis(200);
 
 /// Keeps the vitals of a node up to date. Never returns.
-pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan>) {
+pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan>, listen: SocketAddr) {
     let (mut counters, mut samples, mut links) =
         (Counters::default(), Samples::default(), Links::default());
     let too_little_memory = memory.and_then(MemoryPlan::ailment);
@@ -31,6 +32,7 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
             limit_bytes >> 20
         );
     }
+    let small_buffers = if env.is_simulated() { None } else { limits::small_buffers(listen) };
     let mut was_unsaved = false;
     let mut sample_at = env.now();
     loop {
@@ -82,12 +84,17 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
         }
         was_unsaved = unsaved.is_some();
 
+        let few_open_files =
+            if env.is_simulated() { None } else { env.blocking(limits::few_open_files).await };
+        let frozen_files = roles.turn.read(|turn| turn.has_frozen_files.then_some(Ailment::FrozenFiles));
+
         let mut vitals = roles.own_vitals();
         vitals.counters = counters.clone();
         vitals.ailments = samples.ailments();
         vitals.ailments.extend(unsaved.map(Ailment::UnsavedView));
         vitals.ailments.extend(differing.map(Ailment::ReplicasDiffer));
         vitals.ailments.extend(nearly_full(&space).chain(too_little_memory.clone()));
+        vitals.ailments.extend([small_buffers.clone(), few_open_files, frozen_files].into_iter().flatten());
     }
 }
 

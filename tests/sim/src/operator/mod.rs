@@ -15,8 +15,7 @@ use anyhow::{Result, bail};
 use beam_client::Client;
 use beam_client_core::internal::BackupCalls;
 use beam_client_core::internal::StatusCalls;
-use beam_control::expiry::Expiring;
-use beam_control::health::{Health, Reports, diagnose};
+use beam_control::health::{Health, diagnose, gather};
 use beam_control::repartition::Nodes;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
@@ -63,41 +62,7 @@ impl Operator {
 
     /// What `beam status` concludes.
     pub async fn health(&self, site: &Site) -> Result<Health> {
-        let client = &self.client;
-        let backups = async { Ok(client.backup_details().await) };
-        let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(
-            biased;
-            client.status(),
-            client.api_load(),
-            client.health(),
-            client.quarantined(),
-            client.metrics(),
-            client.vitals(),
-            backups
-        )?;
-        let repairs = client.repairs().await.unwrap_or_default();
-        let reports =
-            metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
-        let now = site.env.unix_time();
-        let expiring: Vec<_> = reports
-            .filter_map(|(node, report)| {
-                Expiring::of(node, report.not_before, report.not_after, now)
-            })
-            .collect();
-        Ok(diagnose(&Reports {
-            past: None,
-            backups: backups.as_deref().map_err(|error| error as _),
-            status: &status,
-            load: Some((&node, &load)),
-            checks: Some(&checks),
-            log: &[],
-            vitals: &vitals,
-            repairs: &repairs,
-            expiring: &expiring,
-            configs: &[],
-            quarantined: &quarantined,
-            topology: &site.topology(),
-        }))
+        Ok(diagnose(&gather(&self.client).await?.reports(&site.topology())))
     }
 
     pub async fn are_all_voters_sound(&self, site: &Site) -> bool {

@@ -18,7 +18,7 @@ use beam_backup::continuous::drill::{Drilled, drill, report};
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
 use beam_client::{BackupStatus, Client, Position, Version};
 use beam_client_core::internal::BackupCalls;
-use beam_control::health::{Health, Reports, diagnose};
+use beam_control::health::{Health, diagnose, gather};
 use beam_remote::view::RemoteViews;
 use beam_server::local::checks;
 use beam_testbed::{eventually, name, partition};
@@ -184,23 +184,7 @@ impl Site {
     }
 
     async fn health(&self) -> Result<Health> {
-        let client = &self.client;
-        let (status, checks, backups) =
-            tokio::try_join!(client.status(), client.health(), client.backup_details())?;
-        Ok(diagnose(&Reports {
-            status: &status,
-            load: None,
-            checks: Some(&checks),
-            log: &[],
-            vitals: &[],
-            repairs: &Default::default(),
-            expiring: &[],
-            configs: &[],
-            quarantined: &[],
-            past: None,
-            backups: Ok(&backups),
-            topology: &self.cluster.topology,
-        }))
+        Ok(diagnose(&gather(&self.client).await?.reports(&self.cluster.topology)))
     }
 
     /// Waits for a finding with these words.

@@ -11,7 +11,7 @@ mod witnesses;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
 use beam_client_core::internal::StatusCalls;
-use beam_control::health::{Health, Reports, diagnose};
+use beam_control::health::{Health, diagnose, gather};
 use beam_remote::log::RemoteLog;
 use beam_server::local::checks;
 use beam_testbed::{TopologyBuilder, eventually, name};
@@ -84,23 +84,7 @@ impl Site {
 
     /// What `beam status` concludes.
     async fn health(&self) -> Result<Health> {
-        let client = &self.client;
-        let (status, (node, load), checks) =
-            tokio::try_join!(client.status(), client.api_load(), client.health())?;
-        Ok(diagnose(&Reports {
-            past: None,
-            backups: Ok(&[]),
-            status: &status,
-            load: Some((&node, &load)),
-            checks: Some(&checks),
-            log: &[],
-            vitals: &[],
-            repairs: &client.repairs().await.unwrap_or_default(),
-            expiring: &[],
-            configs: &[],
-            quarantined: &[],
-            topology: &self.cluster.topology,
-        }))
+        Ok(diagnose(&gather(&self.client).await?.reports(&self.cluster.topology)))
     }
 
     async fn until(&self, what: &str, is_so: impl Fn(&Health) -> bool) -> Result<Health> {

@@ -5,8 +5,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_client::Client;
 use beam_client_core::internal::BackupCalls;
 use beam_client_core::internal::StatusCalls;
-use beam_control::expiry::Expiring;
-use beam_control::health::{Finding, Health, Reports, diagnose};
+use beam_control::health::{Finding, Health, diagnose, gather};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
 use beam_server::local::checks;
@@ -122,39 +121,7 @@ impl Setup {
 impl Site {
     /// What `beam status` concludes.
     pub async fn health(&self) -> Result<Health> {
-        let client = &self.client;
-        let (status, (node, load), checks, quarantined, metrics, configs, vitals) = tokio::try_join!(
-            client.status(),
-            client.api_load(),
-            client.health(),
-            client.quarantined(),
-            client.metrics(),
-            client.config_reports(),
-            client.vitals()
-        )?;
-        let repairs = client.repairs().await.unwrap_or_default();
-        let reports =
-            metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
-        let now = self.env.unix_time();
-        let expiring: Vec<_> = reports
-            .filter_map(|(node, report)| {
-                Expiring::of(node, report.not_before, report.not_after, now)
-            })
-            .collect();
-        Ok(diagnose(&Reports {
-            past: None,
-            backups: client.backup_details().await.as_deref().map_err(|error| error as _),
-            status: &status,
-            load: Some((&node, &load)),
-            checks: Some(&checks),
-            log: &[],
-            vitals: &vitals,
-            repairs: &repairs,
-            expiring: &expiring,
-            configs: &configs,
-            quarantined: &quarantined,
-            topology: &self.cluster.topology,
-        }))
+        Ok(diagnose(&gather(&self.client).await?.reports(&self.cluster.topology)))
     }
 
     pub async fn until(&self, is_so: impl Fn(&Health) -> bool) -> Result<Health> {

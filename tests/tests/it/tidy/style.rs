@@ -43,7 +43,7 @@ fn all_sources() -> Vec<(String, String)> {
     let files = directories.into_iter().flat_map(sources);
     files
         .filter(|(name, _)| {
-            !name.contains("/target/") && !name.starts_with("tests/compat/a26f149/")
+            !name.contains("/target/") && !name.starts_with("tests/compat/0.3.0/")
         })
         .collect()
 }

@@ -40,6 +40,7 @@ impl StandbyLog {
                 raft_id: RAFT_ID,
                 voter: true,
                 matched: last,
+                lag: None,
             }],
         };
         LogStatusReply {
@@ -53,7 +54,7 @@ impl StandbyLog {
             lease_ms: 0,
             round_trips: Vec::new(),
             warnings: Vec::from_iter(
-                self.problem().map(|why| format!("this standby does not advance: {why}")),
+                self.problem().map(|why| beam_wire::Complaint::plain(format!("this standby does not advance: {why}"))),
             ),
         }
     }

@@ -48,9 +48,8 @@ pub async fn add(node: Name, options: ChangeOptions) -> Result<()> {
     make(&log, &env, change, options).await
 }
 
-/// The leader explains its refusals in sentences.
 fn lacks_address(plan: &Plan) -> bool {
-    plan.impossible.as_ref().is_some_and(|why| why.starts_with("the leader has no address"))
+    plan.impossible.as_ref().is_some_and(|why| why.is(&beam_wire::Problem::NoAddress))
 }
 
 pub async fn run(change: Change, options: ChangeOptions) -> Result<()> {
@@ -233,7 +232,7 @@ fn document(plan: &Plan, done: Option<Version>) -> serde_json::Value {
             "warnings": plan.warnings,
             "waits": plan.waits,
             "refused": plan.refused,
-            "impossible": plan.impossible,
+            "impossible": plan.impossible.as_ref().map(|why| &why.message),
         },
     })
 }

@@ -68,7 +68,9 @@ pub fn verify(args: Verify) -> Result<()> {
 }
 
 pub fn rebuild(args: Rebuild) -> Result<()> {
-    let rebuilt = rebuild::rebuild(&open(&args.data)?, args.delete)?;
+    let disk = open(&args.data)?;
+    beam_log::recovery::old_files::keep(&disk)?;
+    let rebuilt = rebuild::rebuild(&disk, args.delete)?;
     let log = args.data.join("log");
     match rebuilt.archived.len() {
         0 => {}

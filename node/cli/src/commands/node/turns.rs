@@ -82,6 +82,11 @@ impl Turns {
             );
         }
 
+        // The kubelet no longer updates the Secrets and ConfigMaps of a terminating pod.
+        if self.args.installed_as.is_some() || std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+            node.report_frozen_files();
+        }
+
         let why = tokio::select! { biased;
             () = node.wait_for_turn() => return,
             _ = node.ended() => "it cannot run on",

@@ -1,6 +1,5 @@
 //! Which version of Beam each node runs, for `beam status`.
 
-use beam_control::expiry::CONNECT_TIMEOUT;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::internal::DirectoryInternals;
@@ -8,6 +7,10 @@ use beam_wire::quic::{Directory, Lane, Peers};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How long a node may take to connect. The findings report it if it does not respond.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node and its program.
 pub struct NodeSoftware {
@@ -18,9 +21,6 @@ pub struct NodeSoftware {
 }
 
 /// Reads the versions from the handshakes, in which every release states its own.
-///
-/// The survey of certificates needs the same connections and has the same time limit, so beside it
-/// this takes no time.
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<NodeSoftware> {
     let asking = directory.all_nodes().into_iter().map(|node| async move {
         let connected = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await;

@@ -1,21 +1,20 @@
 //! What to do about a log node whose log is damaged.
 //!
-//! A restart cures no damage. And whoever joins the log copies it from the leader, so a damaged
-//! leader goes out of service when it reaches the damaged entry.
+//! A restart cures no damage. And a node that joins the log copies it from the leader, so it gets no
+//! further than the damage of a leader.
 
-use super::{Log, Standing, quotes_others};
+use super::{Log, Standing};
 use crate::health::finding::Remedy;
-use beam_wire::Name;
-use beam_wire::message::log::{DAMAGED_LOG, SCAN_FOUND_DAMAGE};
+use beam_wire::{Complaint, Name, Problem};
 
-/// Whether a node says with this text that its own log is damaged.
-pub(super) fn is_reported_in(text: &str) -> bool {
-    text.starts_with(SCAN_FOUND_DAMAGE) || (text.contains(DAMAGED_LOG) && !quotes_others(text))
+/// Whether a node says with this complaint that its own log is damaged.
+pub(super) fn is_reported_in(complaint: &Complaint) -> bool {
+    matches!(complaint.problem, Some(Problem::DamagedLog | Problem::DamagedSegment))
 }
 
 impl Log<'_> {
     pub(super) fn is_damaged(&self, node: &Name) -> bool {
-        self.complaints(node).any(|text| is_reported_in(text))
+        self.complaints(node).any(is_reported_in)
     }
 
     /// Whether other nodes can join the log.
@@ -60,8 +59,7 @@ impl Log<'_> {
     }
 
     fn has_quorum_without(&self, node: &Name) -> bool {
-        self.names().filter(|other| *other != node && self.votes(other)).count()
-            >= self.quorum_size()
+        self.rule.is_some_and(|voters| voters.can_do_without(node).is_ok())
     }
 
     /// Whether a node that does not vote now may do so after the remedy of its own finding.

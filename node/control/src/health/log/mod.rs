@@ -7,15 +7,14 @@ mod damage;
 
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
+use crate::redundancy::{Shortfall, Voters};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::health::Pace;
-use beam_wire::message::log::{
-    DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK, STALLED_LEADER,
-};
+use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::Topology;
-use beam_wire::{LogIndex, Name};
+use beam_wire::{Complaint, LogIndex, Name, Problem};
 use std::collections::BTreeSet;
 
 /// What is known of the log nodes.
@@ -23,8 +22,8 @@ pub(super) struct Log<'a> {
     status: &'a ApiStatusReply,
     topology: &'a Topology,
     details: &'a [LogStatusReply],
-    /// Whether all log nodes were asked for their details.
-    is_checked: bool,
+    /// The voters by their details; none if no node has reported any.
+    rule: Option<Voters<'a>>,
     paces: &'a [(Name, Pace)],
     /// The leader, else the node that knows most; none if no log node responds.
     authority: Option<&'a LogInfoReply>,
@@ -52,20 +51,9 @@ pub fn standing(reports: &Reports<'_>, node: &Name) -> Standing {
     Log::of(reports).standing(node)
 }
 
-/// Log nodes report their problems as sentences.
-pub(super) fn is_disk_fault(text: &str) -> bool {
-    (text.contains(" disk ") || text.contains(DAMAGED_LOG))
-        && !quotes_others(text)
-        && !text.starts_with(OLDER_DISK)
-}
-
-/// A node that waits for others repeats what they say.
-fn quotes_others(text: &str) -> bool {
-    text.starts_with("not initialized")
-}
-
-fn leads(info: &LogInfoReply) -> bool {
-    info.leader.as_ref() == Some(&info.node)
+/// Whether a log node is out of service because of its disk.
+pub(super) fn is_disk_fault(complaint: &Complaint) -> bool {
+    matches!(complaint.problem, Some(Problem::FailingLogDisk | Problem::DamagedLog))
 }
 
 /// Whether voters, each given as its datacenter, keep a majority without any one datacenter.
@@ -81,11 +69,11 @@ impl<'a> Log<'a> {
         Self {
             status: reports.status,
             topology: reports.topology,
-            details: reports.checks.map_or(reports.log, |checks| &checks.log),
-            is_checked: reports.checks.is_some(),
-            paces: reports.checks.map_or(&[], |checks| &checks.members),
+            details: &reports.checks.log,
+            rule: Voters::of(&reports.checks.log, &reports.checks.members),
+            paces: &reports.checks.members,
             authority: infos
-                .max_by_key(|info| (info.epoch, leads(info), info.term, info.committed)),
+                .max_by_key(|info| (info.epoch, info.leads(), info.term, info.committed)),
         }
     }
 
@@ -124,14 +112,14 @@ impl<'a> Log<'a> {
     }
 
     /// A node's warnings, and the reason for which it refuses calls.
-    fn complaints(&self, node: &Name) -> impl Iterator<Item = &'a String> {
+    fn complaints(&self, node: &Name) -> impl Iterator<Item = &'a Complaint> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
         let reported = self.status.log.iter().find(|known| known.node == *node);
         warnings.chain(reported.and_then(|known| known.status.as_ref().err()))
     }
 
     /// What a node says if its disk hangs or has failed, or if damage has taken it out of service.
-    fn disk_fault(&self, node: &Name) -> Option<&'a String> {
+    fn disk_fault(&self, node: &Name) -> Option<&'a Complaint> {
         self.complaints(node).find(|text| is_disk_fault(text))
     }
 
@@ -159,13 +147,13 @@ impl<'a> Log<'a> {
         {
             return Standing::Superseded;
         }
-        let has_older_disk = self.details(node).is_some_and(LogStatusReply::has_older_disk);
+        let has_older_disk = self.details(node).is_some_and(|details| details.has(&Problem::OlderDisk));
         // It may have restarted with an empty log between its two reports.
         let has_new_id =
             self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
         // Or it has stopped between them. Only the second says whether it is in step, and whether
         // its disk is sound.
-        let has_stopped = self.is_checked && self.details(node).is_none();
+        let has_stopped = self.details(node).is_none();
         match self.members().iter().find(|member| member.raft_id == info.raft_id) {
             Some(member) if member.voter && has_stopped => Standing::Silent,
             Some(member) if member.voter && !has_older_disk && !has_new_id => Standing::Voter,
@@ -213,9 +201,9 @@ impl<'a> Log<'a> {
 
     /// Whether a node is a voter that is in step, and can store another entry.
     fn votes(&self, node: &Name) -> bool {
-        let is_full = self.details(node).is_some_and(|details| details.full);
-        let has_good_disk = !is_full && self.disk_fault(node).is_none();
-        self.standing(node) == Standing::Voter && self.pace(node).is_none() && has_good_disk
+        let counts = is_planted(Bug::OlderDiskUnnoticed)
+            || self.rule.is_some_and(|voters| voters.counts(node));
+        counts && self.standing(node) == Standing::Voter && self.disk_fault(node).is_none()
     }
 
     pub fn findings(&self) -> Vec<Finding> {
@@ -271,12 +259,12 @@ impl<'a> Log<'a> {
     fn stalled_leader(&self) -> Option<(Name, String)> {
         self.quorum()?.spare()?;
         let report_of = |node: &Name| {
-            self.details(node)?.warnings.iter().find(|text| text.starts_with(STALLED_LEADER))
+            self.details(node)?.warning(&Problem::StalledLeader)
         };
         self.status
             .log
             .iter()
-            .find_map(|log| Some((log.node.clone(), report_of(&log.node)?.clone())))
+            .find_map(|log| Some((log.node.clone(), report_of(&log.node)?.to_string())))
     }
 
     fn of_node(&self, reported: &NodeStatus<LogInfoReply>) -> Vec<Finding> {
@@ -284,7 +272,7 @@ impl<'a> Log<'a> {
         if let Some(warning) = self.disk_fault(&node) {
             let remedy = self.remedy_for_disk_fault(&node);
             return vec![Finding::degraded(
-                Cause::LogNodeWarning { node, warning: warning.clone() },
+                Cause::LogNodeWarning { node, warning: warning.to_string() },
                 remedy,
             )];
         }
@@ -304,7 +292,7 @@ impl<'a> Log<'a> {
             }
             Standing::LostDisk => {
                 let has_older_disk =
-                    self.details(&node).is_some_and(LogStatusReply::has_older_disk);
+                    self.details(&node).is_some_and(|details| details.has(&Problem::OlderDisk));
                 let remedy = if has_older_disk { Remedy::RebuildLog } else { Remedy::ReplaceVoter };
                 let remedy = if_led(remedy(node.clone()));
                 vec![Finding::degraded(Cause::VoterLostDisk { node, has_older_disk }, remedy)]
@@ -323,13 +311,13 @@ impl<'a> Log<'a> {
                 vec![self.unreachable(
                     &node,
                     &reported.datacenter,
-                    "it answered only one of two requests",
+                    &Complaint::plain("it answered only one of two requests"),
                 )]
             }
         }
     }
 
-    fn unreachable(&self, node: &Name, datacenter: &Name, error: &str) -> Finding {
+    fn unreachable(&self, node: &Name, datacenter: &Name, error: &Complaint) -> Finding {
         let quorum = self.quorum().filter(|_| self.is_listed_as_voter(node));
         // Without a majority, the finding about the leader says which nodes to start.
         let has_quorum = self.quorum().is_some_and(|quorum| quorum.spare().is_some());
@@ -337,7 +325,7 @@ impl<'a> Log<'a> {
             Some(_) => Remedy::StartLogNodes { nodes: vec![node.clone()], has_quorum },
             None => Remedy::StartNodes(vec![node.clone()]),
         });
-        let (node, datacenter, error) = (node.clone(), datacenter.clone(), error.to_owned());
+        let (node, datacenter, error) = (node.clone(), datacenter.clone(), error.clone());
         Finding::degraded(Cause::LogNodeUnreachable { node, datacenter, error, quorum }, remedy)
     }
 
@@ -352,7 +340,7 @@ impl<'a> Log<'a> {
             ..self.unreachable(
                 &voter.node,
                 &voter.datacenter,
-                "it is a voter, but its address is unknown",
+                &Complaint::plain("it is a voter, but its address is unknown"),
             )
         };
         self.voting().into_iter().filter(is_unknown).map(finding).collect()
@@ -404,10 +392,15 @@ impl<'a> Log<'a> {
     }
 
     fn lagging(&self, node: &Name) -> Option<Finding> {
-        let (entries, is_advancing) = match self.pace(node)? {
-            Pace::Behind { entries } => (entries, true),
-            Pace::Stalled { entries } => (entries, false),
-            Pace::Ahead => return None,
+        let voters = self.rule?;
+        let voter = voters.all().find(|voter| voter.node == *node)?;
+        let (entries, is_advancing) = match (self.pace(node), voters.check(voter)) {
+            (Some(Pace::Behind { entries } | Pace::Slow { entries }), _) => (entries, true),
+            (Some(Pace::Stalled { entries }), _) => (entries, false),
+            (None, Err(Shortfall::Behind(_))) => {
+                (voters.leader()?.info.committed?.0.saturating_sub(voter.matched?.0), true)
+            }
+            _ => return None,
         };
         // The finding about its disk says why.
         if self.details(node).is_some_and(|details| details.full) {
@@ -419,7 +412,7 @@ impl<'a> Log<'a> {
             Remedy::CheckVoter(node.clone())
         };
         Some(Finding::degraded(
-            Cause::VoterLagging { node: node.clone(), entries, is_advancing },
+            Cause::VoterLagging { node: node.clone(), entries, lag: voter.lag, is_advancing },
             Some(remedy),
         ))
     }
@@ -428,15 +421,15 @@ impl<'a> Log<'a> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
         // Without a confirmed leader, the finding about that reports a stall.
         let warnings =
-            warnings.filter(|warning| self.has_leader() || !warning.starts_with(STALLED_LEADER));
-        let finding = |warning: &String| {
+            warnings.filter(|warning| self.has_leader() || !warning.is(&Problem::StalledLeader));
+        let finding = |warning: &Complaint| {
             let remedy = if damage::is_reported_in(warning) {
                 self.remedy_for_damage(node)
             } else {
                 remedy.clone()
             };
             Finding::degraded(
-                Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() },
+                Cause::LogNodeWarning { node: node.clone(), warning: warning.to_string() },
                 remedy,
             )
         };

@@ -44,6 +44,12 @@ impl Leaders {
         self.0.drain(..self.0.partition_point(|id| id.index <= index));
     }
 
+    /// The id of an entry that the log holds.
+    pub fn log_id(&self, index: u64) -> Option<LogId> {
+        let last_of_leader = self.0.get(self.0.partition_point(|id| id.index < index))?;
+        Some(LogId::new(last_of_leader.leader_id, index))
+    }
+
     /// The last entry of each leader within `first..=last`. The log must hold these entries.
     pub fn within(&self, first: u64, last: LogId) -> Vec<LogId> {
         let within = |id: &&LogId| (first..last.index).contains(&id.index);

@@ -86,6 +86,11 @@ impl EntryCache {
             .take_while(move |entry| entry.log_id.index <= to)
     }
 
+    /// The size of the cached entries within `from..=to`.
+    pub fn bytes_within(&self, from: u64, to: u64) -> u64 {
+        self.range(from, to).map(|entry| entry_bytes(entry) as u64).sum()
+    }
+
     /// The id of a cached entry.
     pub fn log_id(&self, index: u64) -> Option<LogId> {
         self.range(index, index).next().map(|entry| entry.log_id)

@@ -19,6 +19,9 @@ use std::time::Duration;
 /// lease, so requests to a slow follower must not take long.
 const REQUEST_BYTES: usize = 128 << 10;
 
+/// The pause before replication tries damaged entries again.
+const READ_DAMAGED_EVERY: Duration = Duration::from_millis(100);
+
 /// How often a purge that takes long looks whether the disk is full or slow.
 const LOOK_AFTER: Duration = Duration::from_millis(100);
 /// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and
@@ -31,7 +34,7 @@ impl RaftLogReader<LogTypes> for LogStore {
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         match first_and_last(&range) {
-            Some((from, to)) => self.entries(from, to, usize::MAX).await,
+            Some((from, to)) => self.own_entries(from, to, usize::MAX).await,
             None => Ok(Vec::new()),
         }
     }
@@ -46,10 +49,17 @@ impl RaftLogReader<LogTypes> for LogStore {
     }
 
     /// As many entries as fit into a replication request.
+    ///
+    /// Any error would end openraft. At [damage](super::damage) this returns no entries instead, for
+    /// which openraft sends a heartbeat. The member gets them from the next leader.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        match first_and_last(&(start..end)) {
-            Some((from, to)) => self.entries(from, to, REQUEST_BYTES).await,
-            None => Ok(Vec::new()),
+        let Some((from, to)) = first_and_last(&(start..end)) else { return Ok(Vec::new()) };
+        match self.entries(from, to, REQUEST_BYTES).await {
+            Err(error) if self.is_only_damaged(&error) => {
+                self.shared.env.sleep(READ_DAMAGED_EVERY).await;
+                Ok(Vec::new())
+            }
+            read => read,
         }
     }
 
@@ -66,7 +76,7 @@ impl RaftLogReader<LogTypes> for LogStore {
             let store = store.clone();
             async move {
                 let (from, to) = range?;
-                let part = store.entries(from, to, BODY_BYTES_MAX).await;
+                let part = store.own_entries(from, to, BODY_BYTES_MAX).await;
                 let next = match &part {
                     Ok(entries) => entries.last()?.log_id.index + 1,
                     Err(_) => return Some((vec![Err(part.err()?)], None)),
@@ -126,6 +136,8 @@ impl RaftLogStorage<LogTypes> for LogStore {
             "the commit index falls"
         );
         state.committed = Some(committed);
+        let bytes = state.cache.bytes_within(state.commit_times.next(), committed.index);
+        state.commit_times.advance(committed.index + 1, bytes, self.shared.env.now());
         self.shared.committed.send_replace(state.newest_committed());
         self.send(&state, Request::new(Change::SaveCommitted(committed), Report::None))
     }

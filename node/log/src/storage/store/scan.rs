@@ -6,15 +6,12 @@
 //! A scan reads the disk, and no cache. redb can open only a sealed segment afresh, so a scan first
 //! seals the last one, which also takes the entries of the journal.
 //!
-//! What a scan finds is a warning. The role stays in service until a reader needs the damaged
-//! entries: otherwise a scan could take the majority from a log that works.
+//! What a scan finds is [damage](super::damage), with which the node goes on voting.
 
 use super::LogStore;
-use crate::storage::error::REBUILDS_ITSELF;
 use crate::storage::error::StoreError;
 use crate::storage::free_space::SpaceStatus;
 use crate::storage::read_budget::ReadBudget;
-use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use std::time::Duration;
 
 const SLICE_BYTES: usize = 1 << 20;
@@ -40,7 +37,7 @@ impl LogStore {
         }
     }
 
-    /// What the operator must know if a scan waits at entries that it cannot read.
+    /// What the operator must know if a scan waits for another reason than damage.
     pub(crate) fn scan_warning(&self) -> Option<String> {
         self.shared.state().scan_warning.clone()
     }
@@ -62,12 +59,18 @@ impl LogStore {
         while next < end && !self.has_ended() {
             match self.scan_slice(next, end).await {
                 Ok(following) => {
+                    self.note_intact(next..following);
                     next = following;
                     self.set_scan_warning(None);
                     env.sleep(SLICE_PAUSE).await;
                 }
+                Err(error) if error.is_damage() => {
+                    self.note_damage(next.max(self.state().first), error.finding());
+                    env.sleep(retry_after).await;
+                }
                 Err(error) => {
-                    self.set_scan_warning(Some(warning(error)));
+                    let warning = format!("a scan cannot read the log: {error}. Check its disk");
+                    self.set_scan_warning(Some(warning));
                     env.sleep(retry_after).await;
                 }
             }
@@ -109,15 +112,5 @@ impl LogStore {
         if let (None, Some(warning)) = (before, warning) {
             tracing::error!("{warning}");
         }
-    }
-}
-
-fn warning(error: StoreError) -> String {
-    match error {
-        StoreError::Corrupt { file, why } => format!(
-            "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, \
-             which may be at its next start. {REBUILDS_ITSELF}"
-        ),
-        error => format!("a scan cannot read the log: {error}. Check its disk"),
     }
 }

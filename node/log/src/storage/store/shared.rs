@@ -1,9 +1,12 @@
 //! The state that the writer and all handles of a log share.
 
+use super::commit_times::CommitTimes;
+use super::damage::Damage;
 use super::entry_cache::EntryCache;
 use super::memberships::Memberships;
 use super::promises::Promises;
 use super::segment_reader::SegmentReader;
+use crate::storage::error::Failure;
 use crate::storage::files::leaders::Leaders;
 use crate::storage::files::segment::Segment;
 use crate::storage::files::write_queue::WriteQueue;
@@ -72,7 +75,10 @@ pub struct State {
     /// All these times.
     pub write_times: Histogram,
     /// The newest failure of the disk.
-    pub failure: Option<String>,
+    pub failure: Option<Failure>,
+    /// See [`super::LogStore::damage`].
+    pub damage: Option<Damage>,
+    pub commit_times: CommitTimes,
     /// See [`super::LogStore::scan_warning`].
     pub scan_warning: Option<String>,
     /// See [`super::LogStore::truncated_elsewhere`].

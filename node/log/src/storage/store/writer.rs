@@ -156,7 +156,7 @@ pub async fn write(
                 // Closing on a full disk is not a failure of the disk.
                 let has_failed = !matches!(e, StoreError::Full { .. });
                 if has_failed {
-                    shared.state().failure = Some(e.to_string());
+                    shared.state().failure = Some(e.failure());
                 }
                 shared.set_ended(&e.to_string());
                 // Requests that are still in the channel fail, too.

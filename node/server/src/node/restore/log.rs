@@ -125,7 +125,7 @@ async fn change(start: &Start, change: &Change) -> Result<(), ContinuousError> {
     if plan.nothing_to_do {
         return Ok(());
     }
-    if let Some(why) = plan.impossible.or(plan.waits) {
+    if let Some(why) = plan.impossible.map(|why| why.message).or(plan.waits) {
         return Err(waits(why));
     }
     let apply = Some(Apply { seen: plan.at, force: true });

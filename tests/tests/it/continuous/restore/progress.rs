@@ -6,7 +6,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys, Objects, Page, RequestError, Sent};
 use beam_backup::continuous::catalog::Goal;
 use beam_client_core::internal::BackupCalls;
-use beam_control::health::{Cause, Finding, Health, Reports, Restoring, Severity, diagnose};
+use beam_control::health::{Cause, Finding, Health, Restoring, Severity};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
 use beam_server::node::{BackupUse, FromBackup};
@@ -76,27 +76,6 @@ fn states(health: &Health) -> Result<Vec<&Restoring>> {
     states.collect()
 }
 
-impl Site {
-    /// As `health`, while no log node can list the backups.
-    async fn health_without_log(&self) -> Result<Health> {
-        let (status, checks) = tokio::try_join!(self.client.status(), self.client.health())?;
-        Ok(diagnose(&Reports {
-            topology: &self.cluster.topology,
-            status: &status,
-            checks: Some(&checks),
-            backups: self.client.backup_details().await.as_deref().map_err(|error| error as _),
-            load: None,
-            past: None,
-            log: &[],
-            vitals: &[],
-            repairs: &Default::default(),
-            expiring: &[],
-            configs: &[],
-            quarantined: &[],
-        }))
-    }
-}
-
 #[test]
 fn a_cluster_that_waits_for_its_bucket_says_only_that() {
     story(small, |mut site| async move {
@@ -105,7 +84,7 @@ fn a_cluster_that_waits_for_its_bucket_says_only_that() {
         site.cluster.start_from(&site.store, BackupUse::Restore(Goal::Latest)).await?;
         site.env.sleep(seconds(20)).await;
 
-        let health = site.health_without_log().await?;
+        let health = site.health().await?;
         let states = states(&health)?;
         assert_eq!(states.len(), 5, "one log node and four views: {states:?}");
         ensure!(

@@ -1,0 +1,97 @@
+//! The room of the files that an automatic rebuild sets aside.
+//!
+//! A node keeps one generation of them, and only while its disk has room for the log. It deletes
+//! only those that a checksummed order names. So the files of a recovery, and those of
+//! `beam log rebuild`, stay until an operator deletes them.
+
+use super::damage::{Service, check_others};
+use super::rebuild::unused_prefix;
+use crate::consensus::group::Group;
+use crate::storage::error::StoreError;
+use crate::storage::free_space::room;
+use crate::storage::marker_file::MarkerFile;
+use crate::storage::store::LogStore;
+use beam_control::redundancy::Goal;
+use beam_disk::Disk;
+use beam_remote::log::RemoteLog;
+use beam_wire::probe::{Bug, is_planted};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Has the prefix of the files that may be deleted.
+const ORDER: MarkerFile = MarkerFile {
+    name: "aside-order",
+    temporary_name: "aside-order.new",
+    format: 1,
+    if_damaged: "",
+};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The files go when less than so many reserves are left for inserts. Api nodes would then begin to
+/// truncate the log more than they want.
+const SHORT_RESERVES: u64 = 2;
+
+/// Deletes the files of the last automatic rebuild, and lets those of the next one be deleted. Call
+/// it when the other voters can do without this node.
+pub fn make_way(disk: &dyn Disk) -> Result<(), StoreError> {
+    delete(disk)?;
+    ORDER.write(disk, &unused_prefix(disk)?)
+}
+
+/// Withdraws the order, so that all old files stay.
+pub fn keep(disk: &dyn Disk) -> Result<(), StoreError> {
+    if disk.list()?.iter().any(|name| name == ORDER.name) { ORDER.remove(disk) } else { Ok(()) }
+}
+
+/// The files that may be deleted. A damaged order names none.
+fn ordered(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
+    let prefix = match ORDER.read::<String>(disk) {
+        Ok(Some(prefix)) => prefix,
+        Ok(None) | Err(StoreError::Corrupt { .. }) => return Ok(Vec::new()),
+        Err(error) => return Err(error),
+    };
+    Ok(disk.list()?.into_iter().filter(|name| name.starts_with(&prefix)).collect())
+}
+
+fn delete(disk: &dyn Disk) -> Result<(), StoreError> {
+    for name in ordered(disk)? {
+        disk.remove(&name)?;
+    }
+    keep(disk)
+}
+
+/// Deletes the files when the disk runs short, if the other voters have a sound log. Never returns.
+pub(crate) async fn free_when_short(
+    group: Group,
+    store: LogStore,
+    log: RemoteLog,
+    disk: Arc<dyn Disk>,
+) {
+    let Group { env, options, .. } = &group;
+    loop {
+        env.sleep(LOOK_EVERY).await;
+        let room = room(store.space(), options.store.reserve_bytes);
+        let is_short = room.for_inserts() < room.reserve_bytes * SHORT_RESERVES;
+        if !is_short || is_planted(Bug::OldLogFillsDisk) {
+            continue;
+        }
+        let files = disk.clone();
+        let freeing = async {
+            let names = env.blocking(move || ordered(&*files)).await.map_err(|e| e.to_string())?;
+            if names.is_empty() {
+                return Ok(());
+            }
+            // A voter has copied the whole log again.
+            if !group.is_voter() {
+                check_others(env, &log, &options.node, Service::OutOfService, Goal::Newest).await?;
+            }
+            let files = disk.clone();
+            env.blocking(move || delete(&*files)).await.map_err(|e| e.to_string())?;
+            tracing::warn!("the disk is short of room, so these are deleted: {}", names.join(", "));
+            Ok::<(), String>(())
+        };
+        if let Err(why) = freeing.await {
+            tracing::info!("this node keeps the files of its former log for now: {why}");
+        }
+    }
+}
