@@ -4,6 +4,7 @@ use super::site::{PATIENCE, Setup, Site, text};
 use super::stories::{LOG, wipe_log};
 use anyhow::{Context, Result, ensure};
 use beam_control::health::{Health, Remedy};
+use beam_disk::Disk;
 use beam_server::node::NodeOptions;
 use beam_testbed::name;
 use beam_tests::recover::recover;
@@ -27,12 +28,16 @@ async fn with_old_entries(setup: Setup) -> Result<Site> {
 
 /// Damages the first write in the log of a node, and waits until its scan has found that.
 async fn rot_log(site: &Site, node: &str) -> Result<Health> {
-    let (disk, file) =
-        (site.cluster.disk(&name(node)).context("its disk")?, "segment-000000000000");
-    let bytes = disk.bytes(file).context("its first segment")?;
-    // Unused pages may have the entry, too.
-    for (at, _) in (0..).zip(bytes.windows(5)).filter(|(_, bytes)| bytes == b"urn:a") {
-        disk.corrupt(file, at)?;
+    let disk = site.cluster.disk(&name(node)).context("its disk")?;
+    for file in disk.list()?.iter().filter(|file| file.starts_with("segment-")) {
+        let bytes = disk.bytes(file)?;
+        // Unused pages may have the entry, too.
+        let marks = (0..).zip(bytes.windows(5)).filter(|(_, bytes)| bytes == b"urn:a");
+        let offsets = Vec::from_iter(marks.map(|(at, _)| at));
+        offsets.iter().try_for_each(|at| disk.corrupt(file, *at))?;
+        if !offsets.is_empty() {
+            break;
+        }
     }
     site.until(|health| text(health).contains(&format!("{node}: a scan has found damage"))).await
 }
