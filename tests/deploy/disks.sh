@@ -21,6 +21,8 @@ clean_up() {
     findmnt -rno TARGET | grep "^$work/" | tac | xargs -r umount --lazy
 }
 
+quietly() { "$BEAM" "$@" &>>"$drill_directory/commands.log"; } # ARGUMENT...
+
 is_writable() { prints '^200$' curl -s -o /dev/null -w '%{http_code}' http://127.0.0.1:7080/health/write; }
 
 launch_server() { # OPTION...
@@ -76,10 +78,10 @@ drill_failed_sync() {
     local backup=file://$PWD/backup
     start_server
     facts text 20000 1600 >text.nt
-    "$BEAM" load text.nt &>>commands.log
+    quietly load text.nt
     # An erasure merges all segments. A merge after the restore would write small ones again.
-    "$BEAM" erase --yes &>>commands.log
-    "$BEAM" backup "$backup" &>>commands.log
+    quietly erase --yes
+    quietly backup "$backup"
     stop_server
 
     make_disk
@@ -90,7 +92,7 @@ drill_failed_sync() {
     free_pool
     eventually is_writable
     has_facts text 20000
-    "$BEAM" update 'INSERT DATA { <urn:a> <urn:later> 1 }' &>>../commands.log
+    quietly update 'INSERT DATA { <urn:a> <urn:later> 1 }'
     stop_server
 
     mount_again
@@ -99,7 +101,7 @@ drill_failed_sync() {
     ! grep damaged ../serve.log || fail "the restore has accepted data that the disk lacks"
     has_facts text 20000
     has_facts later 1
-    "$BEAM" verify --scan &>>../commands.log
+    quietly verify --scan
 }
 
 is_decided() { grep damaged "$drill_directory/serve.log" || is_writable; }
@@ -129,12 +131,12 @@ drill_decay() {
     cd disk
     start_server
     facts text 4000 1600 >../text.nt
-    "$BEAM" load ../text.nt &>>../commands.log
-    "$BEAM" backup "file://$PWD/bucket" &>>../commands.log
-    "$BEAM" backup "$PWD/directory" &>>../commands.log
+    quietly load ../text.nt
+    quietly backup "file://$PWD/bucket"
+    quietly backup "$PWD/directory"
     stop_server
     start_server
-    "$BEAM" verify --scan &>>../commands.log
+    quietly verify --scan
 
     decay "$(largest "$PWD/bucket")"
     refuses 'damaged' "$BEAM" verify-backup "file://$PWD/bucket"
@@ -158,7 +160,7 @@ put_back() {
     rm -r beam-data
     mv snapshot beam-data
     start_server
-    facts other 300 12 | "$BEAM" load --batch 1 --format nt - &>>commands.log
+    facts other 300 12 | quietly load --batch 1 --format nt -
     [[ -z $job ]] || kill -CONT "$job"
 }
 
@@ -223,18 +225,18 @@ drill_resume_put_back() {
     wait "$job" 2>/dev/null || true
     job=
     put_back
-    facts more 3000 12 | "$BEAM" load --batch 1 --format nt - &>>commands.log
+    facts more 3000 12 | quietly load --batch 1 --format nt -
     python3 -c 'import json, sys; print(json.load(sys.stdin)["ask"].replace("ASK", "INSERT DATA"))' < <(cat "$XDG_STATE_HOME"/beam/loads/*.json) >sample.ru
-    "$BEAM" update "$(<sample.ru)" &>>commands.log
+    quietly update "$(<sample.ru)"
     "$BEAM" load text.nt &>>job.log
     has_facts text 20000
 }
 
 drill_export_put_back() {
     start_server
-    facts kept 300000 12 | "$BEAM" load --format nt - &>>commands.log
+    facts kept 300000 12 | quietly load --format nt -
     take_snapshot
-    facts lost 10 12 | "$BEAM" load --format nt - &>>commands.log
+    facts lost 10 12 | quietly load --format nt -
     mkfifo output
     "$BEAM" export - >output 2>job.log &
     job=$!
@@ -250,7 +252,7 @@ drill_feed_put_back() {
     local place
     start_server
     take_snapshot
-    facts lost 10 12 | "$BEAM" load --format nt - &>>commands.log
+    facts lost 10 12 | quietly load --format nt -
     place=$("$BEAM" changes --after start 2>>commands.log | sed -n '$s/^# place //p')
     put_back
     refuses 'disks were put back' "$BEAM" changes --after "$place"
