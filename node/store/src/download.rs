@@ -11,6 +11,7 @@ use super::store::Store;
 use beam_disk::DiskFile;
 use beam_wire::message::view::FileHashes;
 use beam_wire::probe::{Bug, is_planted};
+use std::io;
 use std::sync::Arc;
 
 const SUFFIX: &str = ".download";
@@ -64,7 +65,18 @@ impl Download {
     }
 
     /// Reads the file, and returns the numbers of the blocks that the disk lacks.
+    ///
+    /// A file that cannot be read begins anew. After a failed write, ext4 may refuse direct reads
+    /// of its blocks for as long as the file has them.
     pub fn missing(&self) -> Result<Vec<usize>, StorageError> {
+        self.find_missing().or_else(|error| {
+            tracing::warn!("{} cannot be read, and is downloaded again: {error}", self.record.name);
+            self.file.set_len(0)?;
+            Ok(Vec::from_iter(0..self.hashes().blocks.len()))
+        })
+    }
+
+    fn find_missing(&self) -> io::Result<Vec<usize>> {
         let source =
             if is_planted(Bug::DownloadTrustsCache) { Source::Cache } else { Source::Disk };
         let (bytes, mut missing) = (self.file.len()?, Vec::new());

@@ -202,6 +202,21 @@ async fn a_download_writes_again_what_a_failed_sync_has_lost() {
     target.recovers();
 }
 
+#[tokio::test]
+async fn a_download_that_cannot_be_read_begins_anew() {
+    let story = Story::new(1);
+    let (store, mut applier) = story.open().unwrap();
+    story.follow(&store, &mut applier).unwrap();
+    let file = store.snapshot().files().next().unwrap().clone();
+    let download = store.downloads(std::slice::from_ref(file.hashes())).unwrap().remove(0);
+    let all = download.missing().unwrap();
+    assert!(download.put(0, &file.block(0).unwrap()).unwrap());
+    assert_eq!(download.missing().unwrap(), all[1..]);
+
+    story.disk.fail_reads(1);
+    assert_eq!(download.missing().unwrap(), all);
+}
+
 /// A bit flips in a file before each merge. The damage is reported, or goes away with the file.
 #[tokio::test]
 async fn a_flipped_bit_is_never_merged_into_a_segment() {
