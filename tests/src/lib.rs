@@ -266,6 +266,7 @@ impl SimCluster {
             log_store: log_options(&self.topology, node).store,
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
+            view_copy_entries: None,
             reset_key,
             audit: None,
             backup: self.backup.clone(),

@@ -11,6 +11,7 @@ mod config;
 mod limits;
 mod log_role;
 mod memory;
+mod progress;
 mod readiness;
 mod restore;
 mod roles;
@@ -20,6 +21,7 @@ mod turns;
 mod vitals;
 
 pub use memory::{GatewayPlace, MemoryPlan, memory_limit_bytes};
+pub use progress::Progress;
 pub use readiness::{NotReady, Readiness};
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
@@ -78,6 +80,8 @@ pub struct NodeOptions {
     pub view_directory: PathBuf,
     /// How it stores it, unless the topology says otherwise.
     pub view_store: StoreOptions,
+    /// Replaces [`beam_view::ViewOptions::copy_entries`], so that small clusters can copy, too.
+    pub view_copy_entries: Option<u64>,
     /// How it divides the memory of its process; none if that has no known limit.
     pub memory: Option<MemoryPlan>,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
@@ -141,6 +145,7 @@ impl NodeOptions {
             log_store: log_options(&topology, node).store,
             view_directory: directory.join("view"),
             view_store: StoreOptions { cache_bytes, sizes: env.sizes().clone(), cores, ..defaults },
+            view_copy_entries: None,
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),
@@ -307,6 +312,7 @@ impl Node {
             log_store: options.log_store,
             scratch_directory,
             view_directory: options.view_directory,
+            view_copy_entries: options.view_copy_entries,
             view_store: options.view_store,
             pool: options
                 .memory

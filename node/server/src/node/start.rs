@@ -48,6 +48,7 @@ pub(super) struct Start {
     pub scratch_directory: PathBuf,
     pub view_directory: PathBuf,
     pub view_store: StoreOptions,
+    pub view_copy_entries: Option<u64>,
     /// The memory of the queries of all its roles.
     pub pool: Pool,
 }
@@ -161,6 +162,7 @@ impl Start {
             format: self.format,
             guard: self.guard.clone(),
             pool: self.pool.clone(),
+            copy_entries: self.view_copy_entries.unwrap_or(options.copy_entries),
             ..options
         }
     }
