@@ -55,6 +55,16 @@ impl ViewDisks {
             .collect()
     }
 
+    /// As [`ViewDisks::below`], with the files that were set aside, and without those whose
+    /// directory was removed.
+    pub fn kept_below(&self, directory: &Path) -> Vec<SimDisk> {
+        let is_kept =
+            |path: &Path| path.starts_with(directory) && path.parent().is_some_and(Path::exists);
+        let state = self.state();
+        let kept = state.segments.iter().filter(|(path, _)| is_kept(path));
+        kept.map(|(_, disk)| disk.clone()).collect()
+    }
+
     /// Forgets everything below a directory. The caller removes the real files.
     pub fn remove_below(&self, directory: &Path) {
         self.state().segments.retain(|path, _| !path.starts_with(directory));

@@ -11,9 +11,9 @@ use crate::scenario::{Event, Kind};
 use crate::site::network::{Effect, towards};
 use crate::site::{Site, names};
 use crate::work::data::Query;
-use crate::work::{Worker, read_latest, write_once};
-use anyhow::{Context, Result, bail};
-use beam_client::{Builder, Client, ClientError, Term};
+use crate::work::{Worker, ballast, read_latest, write_once};
+use anyhow::{Context, Result};
+use beam_client::{Builder, Client};
 use beam_wire::env::sim::Bottleneck;
 use beam_wire::{Code, Name, Role};
 use futures::FutureExt;
@@ -104,7 +104,7 @@ impl Drill<'_> {
         let write = async |seed| {
             let (version, id) = any_client.within(SMALL_WITHIN).new_id().await?;
             let mut facts = Builder::new();
-            facts.delete(ballast(seed, write_bytes as usize), None)?;
+            facts.delete(ballast::fact(seed, write_bytes as usize), None)?;
             let transact = facts.build(version.epoch, id, version.index, Vec::new());
             // Its own copies may keep it from ever succeeding, which harms no other client.
             for _ in 0..ATTEMPTS {
@@ -146,10 +146,11 @@ impl Drill<'_> {
         let _sick = site.disturb(directions, effect);
 
         let (_, client) = chance.pick(&self.clients_outside(Some(&sick)));
-        let mut facts = Builder::new();
-        facts.delete(ballast(0, entry_bytes), None)?;
         let work = async {
-            self.succeeds_within(RESUMES_WITHIN, async || client.write(facts.clone()).await)
+            self.site
+                .succeeds_within(RESUMES_WITHIN, async || {
+                    ballast::delete(&client, 0, entry_bytes).await
+                })
                 .await
                 .context("a large write")?;
             site.env.sleep(event.lasts).await;
@@ -177,7 +178,8 @@ impl Drill<'_> {
         let _fails_or_not =
             tokio::join!(biased; write_once(&worker, event.lasts), site.env.sleep(event.lasts));
         set(false);
-        self.succeeds_within(RESUMES_WITHIN, async || write_once(&worker, SMALL_WITHIN).await)
+        self.site
+            .succeeds_within(RESUMES_WITHIN, async || write_once(&worker, SMALL_WITHIN).await)
             .await
             .context("a write")?;
         self.beside_small_requests(None, site.env.sleep(Duration::from_secs(2)).map(Ok)).await
@@ -203,11 +205,8 @@ impl Drill<'_> {
         site.env.sleep(Duration::from_secs(7)).await;
 
         let (_, client) = chance.pick(&self.clients_outside(None));
-        let insert = async |seed| {
-            let mut facts = Builder::new();
-            facts.insert(ballast(seed, TEXT_BYTES), Some(Term::Iri("urn:ballast".into())))?;
-            client.within(SMALL_WITHIN).write(facts).await
-        };
+        let insert =
+            async |seed| ballast::insert(&client.within(SMALL_WITHIN), seed, TEXT_BYTES).await;
         let work = async {
             // Each partition has a share of the facts, and other clients may clear all graphs.
             for seed in 0..largest_bytes * 8 / TEXT_BYTES as u64 {
@@ -216,12 +215,13 @@ impl Drill<'_> {
                     inserted => drop(inserted.context("an insert")?),
                 }
             }
-            let drop_graph = async || client.update("DROP SILENT GRAPH <urn:ballast>").await;
-            self.succeeds_within(SMALL_WITHIN, drop_graph).await.context("the drop")?;
-            self.succeeds_within(RESUMES_WITHIN, async || insert(u64::MAX).await)
+            let drop_graph = async || ballast::drop_all(&client).await;
+            self.site.succeeds_within(SMALL_WITHIN, drop_graph).await.context("the drop")?;
+            self.site
+                .succeeds_within(RESUMES_WITHIN, async || insert(u64::MAX).await)
                 .await
                 .context("an insert after the drop")?;
-            self.succeeds_within(SMALL_WITHIN, drop_graph).await.context("the second drop")
+            self.site.succeeds_within(SMALL_WITHIN, drop_graph).await.context("the second drop")
         };
         let outcome = self.beside_small_requests(None, work).await;
         views.iter().for_each(|view| site.view_disks.set_size(&view.view_directory(), None));
@@ -249,11 +249,13 @@ impl Drill<'_> {
                     }
                     written => written.map(drop),
                 };
-                self.succeeds_within(SMALL_WITHIN, write)
+                self.site
+                    .succeeds_within(SMALL_WITHIN, write)
                     .await
                     .with_context(|| format!("a small write in {}", client.0))?;
                 let read = async || read_latest(&worker, Query::Register(0), SMALL_WITHIN).await;
-                self.succeeds_within(SMALL_WITHIN, read)
+                self.site
+                    .succeeds_within(SMALL_WITHIN, read)
                     .await
                     .with_context(|| format!("a small read in {}", client.0))?;
                 self.site.env.sleep(Duration::from_millis(500)).await;
@@ -275,26 +277,6 @@ impl Drill<'_> {
         asked.and(worked)
     }
 
-    /// Repeats a call until it succeeds. A call that has begun is awaited, because other checkers
-    /// need its outcome.
-    async fn succeeds_within<T>(
-        &self,
-        limit: Duration,
-        call: impl AsyncFn() -> Result<T, ClientError>,
-    ) -> Result<()> {
-        let (env, began) = (&self.site.env, self.site.env.now());
-        loop {
-            match (call().await, env.now() - began) {
-                (Ok(_), took) if took <= limit => return Ok(()),
-                (Ok(_), took) => bail!("it has taken {took:?}"),
-                (Err(error), took) if took >= limit => {
-                    bail!("it still fails after {took:?}: {error}")
-                }
-                (Err(_), _) => env.sleep(Duration::from_millis(500)).await,
-            }
-        }
-    }
-
     /// The clients of the datacenters that the cluster has now, except for one.
     fn clients_outside(&self, except: Option<&Name>) -> Vec<(Name, Client)> {
         let topology = self.site.topology();
@@ -307,13 +289,4 @@ impl Drill<'_> {
     fn worker(&self, (datacenter, client): &(Name, Client)) -> Worker<'_> {
         Worker::new(self.site, format!("{} in {datacenter}", self.event), client)
     }
-}
-
-/// A fact with a text that does not compress.
-fn ballast(seed: u64, bytes: usize) -> [Term; 3] {
-    [
-        Term::Iri(format!("urn:ballast:{seed}")),
-        Term::Iri("urn:ballast".into()),
-        Term::string(beam_tests::noise(seed, bytes)),
-    ]
 }

@@ -6,7 +6,8 @@
 //! operator follows the remedies of the status. The [`recorder`] keeps what happened, and the
 //! checkers ([`check`]) judge it. A [`batch`] runs each seed in a process of its own.
 //!
-//! Every fifth seed runs several small clusters around a [`shared_bucket`] instead.
+//! Every fifth seed runs several small clusters around a [`shared_bucket`] instead, and another
+//! fifth has only [`pairs`] of faults.
 //!
 //! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or
 //! nodes of older releases.
@@ -22,6 +23,7 @@ mod counters;
 mod drills;
 mod faults;
 mod operator;
+mod pairs;
 mod recorder;
 mod run;
 mod scenario;

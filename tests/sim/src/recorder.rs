@@ -149,6 +149,11 @@ impl Recorder {
         self.damaged.borrow_mut().insert((node.to_string(), role));
     }
 
+    /// The node has replaced the damaged data, so it must find no more.
+    pub fn forget_damage(&self, node: &Name, role: Role) {
+        self.damaged.borrow_mut().remove(&(node.to_string(), role));
+    }
+
     pub fn is_damaged(&self, node: &str, role: Role) -> bool {
         self.damaged.borrow().contains(&(node.to_owned(), role))
     }

@@ -140,6 +140,9 @@ async fn play(site: &Rc<Site>, healed_in: &mut Duration) {
 }
 
 async fn happen(site: &Rc<Site>, event: &Event) {
+    if let Some(trigger) = event.during {
+        return crate::pairs::run(site, event, trigger).await;
+    }
     match event.kind {
         kind if kind.is_fault() => faults::inject(site, event).await,
         kind if kind.is_drill() => crate::drills::run(site, event).await,

@@ -6,20 +6,18 @@
 
 use crate::chance::Chance;
 use crate::check::Checker;
-use crate::operator::{repair, topology::hand_out};
+use crate::operator::repair;
+use crate::operator::topology::{SPARE_AFTER, add_spares};
 use crate::scenario::Event;
 use crate::site::{Machine, Site};
 use anyhow::{Context, Result, bail, ensure};
 use beam_control::health::Health;
 use beam_disk::Disk;
 use beam_disk::sim::Loss;
-use beam_testbed::name;
-use beam_wire::topology::Node;
 use beam_wire::{Name, Role};
 use std::rc::Rc;
 use std::time::Duration;
 
-const SPARE_AFTER: Duration = Duration::from_secs(15);
 /// A repair takes at most this long, once it is due. Nodes ask DNS again within half of it.
 const REPAIRED_WITHIN: Duration = Duration::from_secs(90);
 /// For so long, a node must resist a repair that is not safe.
@@ -60,7 +58,10 @@ impl Wear<'_> {
         use Incident::*;
         let Wear { site, chance, event } = self;
         let voters = self.voters().await?;
-        self.add_spares().await?;
+        site.cluster.borrow_mut().additions.compare_every = Duration::from_secs(60);
+        add_spares(site, chance).await?;
+        repair::make_machines_fast(site);
+        self.until("the spares have joined", |_| true).await?;
 
         let end = site.env.now() + event.lasts;
         let rounds = ROUNDS * (1 + event.lasts.as_secs() / 86_400) as u32;
@@ -87,37 +88,6 @@ impl Wear<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Each datacenter gets a spare for each of the two roles that it has.
-    async fn add_spares(&self) -> Result<()> {
-        let (site, topology) = (self.site, self.site.topology());
-        site.edit_topology(|topology| topology.view.spare_after = Some(SPARE_AFTER));
-        site.cluster.borrow_mut().additions.compare_every = Duration::from_secs(60);
-        for datacenter in &topology.datacenters {
-            for role in [Role::Log, Role::View]
-                .into_iter()
-                .filter(|role| topology.nodes_in(datacenter).any(|node| node.has_role(*role)))
-            {
-                let (name, datacenter) =
-                    (name(&format!("{datacenter}-spare-{role}")), datacenter.clone());
-                site.cluster
-                    .borrow_mut()
-                    .additions
-                    .log_spares
-                    .extend((role == Role::Log).then(|| name.clone()));
-                site.add_machine(Node {
-                    name,
-                    datacenter,
-                    roles: vec![role],
-                    serves: Vec::new(),
-                    ..topology.nodes[0].clone()
-                });
-            }
-        }
-        hand_out(site, &self.chance).await?;
-        repair::make_machines_fast(site);
-        self.until("the spares have joined", |_| true).await.map(drop)
     }
 
     async fn strike(&self, incident: Incident) -> Result<()> {

@@ -71,7 +71,9 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
         (Role::View, 29 + 4 * views),
         (Role::Api, 32),
     ];
-    own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
+    let of_roles = own.into_iter().filter(|(role, _)| machine.has(*role));
+    let of_turns = if site.scenario.has_pairs() { 2 } else { 0 };
+    of_roles.map(|(_, own)| own + 4 * peers).sum::<usize>() + of_turns
 }
 
 /// As `beam verify`. Fails if a view was not compared, or has found its data damaged.

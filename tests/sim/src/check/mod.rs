@@ -2,10 +2,12 @@
 //!
 //! The [`log`] is recorded as its readers get it, and a [`model`] computes the databases at each of
 //! its versions. [`history`] compares every call of every client with that. [`cluster`] has the
-//! checks that look at the running nodes.
+//! checks that look at the running nodes, and [`harm`] judges what they do by themselves.
 
 pub mod cluster;
+mod copies;
 pub mod databases;
+pub mod harm;
 pub mod history;
 pub mod log;
 mod model;
@@ -53,6 +55,8 @@ pub enum Checker {
     /// Without an operator, a cluster with spares becomes healthy again after each fault of one
     /// machine, and no repair lowers its safety.
     Repairs,
+    /// No automatic action ends a quorum, or removes a last copy that was there before it.
+    Harm,
     /// Clients get only errors that a fault explains.
     Errors,
     /// No call outlasts its time limit.

@@ -2,7 +2,8 @@
 
 use super::Fault;
 use crate::scenario::Kind;
-use crate::site::Machine;
+use crate::site::records::Spoiled;
+use crate::site::{Machine, Site};
 use beam_disk::Disk;
 use beam_disk::sim::{Loss, SimDisk};
 use beam_wire::Role;
@@ -109,10 +110,7 @@ pub fn rot(fault: &Fault<'_>) {
     let Fault { site, chance, .. } = fault;
     let role = chance.pick(&[Role::Log, Role::View]);
     let Some(machine) = fragile(fault, role) else { return };
-    let disks = match role {
-        Role::Log => Vec::from_iter(machine.log_disk(site).as_deref().cloned()),
-        _ => machine.segment_disks(site),
-    };
+    let disks = machine.disks_of(site, role);
     let files_of = |disk: &SimDisk| {
         disk.list()
             .unwrap_or_default()
@@ -136,6 +134,57 @@ pub fn rot(fault: &Fault<'_>) {
     // A byte that is not durable yet cannot rot.
     if disk.flip(&file, at, 1 << chance.below(8)).is_ok() {
         fault.fire(format!("byte {at} of {file} on {}", machine.name));
+    }
+}
+
+/// A small file of a stopped or killed node is missing or empty when the node starts again.
+pub async fn lose_file(fault: &Fault<'_>) {
+    let Fault { site, chance, .. } = fault;
+    let role = chance.pick(&[Role::Log, Role::View]);
+    let Some(machine) = fragile(fault, role) else { return };
+    let _hold = match chance.one_in(2) {
+        true => machine.cut_power(site, Loss::Nothing).await,
+        false => machine.shut_down().await,
+    };
+    let records = machine.records(site, role).expect("the files of a machine can be listed");
+    if records.is_empty() || fragile(fault, role).is_none() {
+        return;
+    }
+    site.recorder.note_damage(&machine.name, role);
+    match chance.pick(&records).spoil(chance).await {
+        Ok(spoiled) => {
+            fault.fire(format!("{spoiled} on {}", machine.name));
+            site.spawn(put_back_if_refused(Rc::clone(site), machine, role, spoiled));
+        }
+        Err(error) => site.recorder.note("fault", format!("{} fails: {error}", fault.event)),
+    }
+}
+
+/// The operator restores a file from a copy if the node does not start its role without it.
+async fn put_back_if_refused(site: Rc<Site>, machine: Rc<Machine>, role: Role, spoiled: Spoiled) {
+    while !spoiled.is_replaced() {
+        site.env.sleep(Duration::from_secs(2)).await;
+        let progress = machine.progress();
+        let has_role = match role {
+            Role::Log => progress.log.is_some(),
+            _ => !progress.views.is_empty(),
+        };
+        if has_role {
+            return;
+        }
+        // A log that is out of service rebuilds itself.
+        let lacks_views = role == Role::View && machine.is_staying();
+        if lacks_views || machine.refusal.borrow().is_some() {
+            let _hold = machine.shut_down().await;
+            if spoiled.is_replaced() {
+                return;
+            }
+            let outcome = spoiled.put_back().await;
+            site.recorder.note("operator", format!("{spoiled}, and is put back: {outcome:?}"));
+            if outcome.is_ok() {
+                return;
+            }
+        }
     }
 }
 

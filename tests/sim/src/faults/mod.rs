@@ -13,15 +13,16 @@ use crate::chance::Chance;
 use crate::scenario::{Event, Kind};
 use crate::site::Site;
 use std::fmt::Display;
+use std::rc::Rc;
 
 /// One fault while it happens.
 struct Fault<'a> {
-    site: &'a Site,
+    site: &'a Rc<Site>,
     event: &'a Event,
     chance: Chance,
 }
 
-pub async fn inject(site: &Site, event: &Event) {
+pub async fn inject(site: &Rc<Site>, event: &Event) {
     let fault = Fault { site, event, chance: Chance::new(site.scenario.seed, &event.to_string()) };
     if event.kind == Kind::OlderDisk {
         return disks::older(&fault).await;
@@ -50,6 +51,7 @@ pub async fn inject(site: &Site, event: &Event) {
         Kind::FullDisk => disks::fill(&fault).await,
         Kind::WipedDisk => disks::wipe(&fault).await,
         Kind::BitRot => disks::rot(&fault),
+        Kind::LostFile => disks::lose_file(&fault).await,
         Kind::LossBursts => network::lose_in_bursts(&fault).await,
         Kind::LargePacketsLost => network::lose_large_packets(&fault).await,
         Kind::Duplicates => network::duplicate(&fault).await,

@@ -9,6 +9,10 @@ use beam_testbed::{name, partition};
 use beam_wire::topology::{Link, Node};
 use beam_wire::{Name, Role};
 use std::rc::Rc;
+use std::time::Duration;
+
+/// The spares of [`add_spares`] take over after this time.
+pub const SPARE_AFTER: Duration = Duration::from_secs(15);
 
 pub async fn change(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     match event.kind {
@@ -17,6 +21,32 @@ pub async fn change(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<(
         Kind::ReadRegion => add_read_region(site, event, chance).await,
         other => unreachable!("{other:?} changes no topology"),
     }
+}
+
+/// Gives each datacenter a spare for each of the two roles that it has, unless that was done.
+pub async fn add_spares(site: &Rc<Site>, chance: &Chance) -> Result<()> {
+    if !site.cluster.borrow().additions.log_spares.is_empty() {
+        return Ok(());
+    }
+    let topology = site.topology();
+    site.edit_topology(|topology| topology.view.spare_after = Some(SPARE_AFTER));
+    for datacenter in &topology.datacenters {
+        let is_there = |role: &Role| topology.nodes_in(datacenter).any(|node| node.has_role(*role));
+        for role in [Role::Log, Role::View].into_iter().filter(is_there) {
+            let name = name(&format!("{datacenter}-spare-{role}"));
+            if role == Role::Log {
+                site.cluster.borrow_mut().additions.log_spares.insert(name.clone());
+            }
+            site.add_machine(Node {
+                name,
+                datacenter: datacenter.clone(),
+                roles: vec![role],
+                serves: Vec::new(),
+                ..topology.nodes[0].clone()
+            });
+        }
+    }
+    hand_out(site, chance).await
 }
 
 /// Adds a spare, and switches a replica off for long enough that it may take over.

@@ -1,6 +1,7 @@
 //! The kinds of events, and when they happen. An event chooses its victims only then, since it may
 //! want the leader.
 
+use super::Trigger;
 use crate::chance::Chance;
 use std::fmt;
 use std::time::Duration;
@@ -16,12 +17,14 @@ macro_rules! kinds {
         topology: $($change:ident),+;
         datacenters: $($move:ident),+;
         drills: $($drill:ident),+;
+        pairs: $($latent:ident),+;
         alone: $($alone:ident),+;
         databases: $($database:ident),+;
         shared_bucket: $($shared:ident),+;
     ) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`],
-        /// [`crate::drills`] and [`crate::shared_bucket`] say what each kind does.
+        /// [`crate::drills`], [`crate::pairs`] and [`crate::shared_bucket`] say what each kind
+        /// does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
         pub enum Kind {
             $($fault,)+
@@ -30,6 +33,7 @@ macro_rules! kinds {
             $($change,)+
             $($move,)+
             $($drill,)+
+            $($latent,)+
             $($alone,)+
             $($database,)+
             $($shared,)+
@@ -42,6 +46,8 @@ macro_rules! kinds {
             const OF_TOPOLOGY: &[Kind] = &[$(Kind::$change),+];
             const OF_DATACENTERS: &[Kind] = &[$(Kind::$move),+];
             const DRILLS: &[Kind] = &[$(Kind::$drill),+];
+            /// The latent faults of pairs.
+            pub const PAIRS: &[Kind] = &[$(Kind::$latent),+];
             pub const OF_DATABASES: &[Kind] = &[$(Kind::$database),+];
             /// One of these makes a scenario one of several clusters.
             pub const OF_SHARED_BUCKET: &[Kind] = &[$(Kind::$shared),+];
@@ -52,6 +58,7 @@ macro_rules! kinds {
                 $(Kind::$change,)+
                 $(Kind::$move,)+
                 $(Kind::$drill,)+
+                $(Kind::$latent,)+
                 $(Kind::$alone,)+
                 $(Kind::$database,)+
                 $(Kind::$shared,)+
@@ -68,7 +75,7 @@ kinds! {
         NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts,
         Duplicates, FullQueues,
         DnsFailure, DnsLies, LargePacketsLost, NoDescriptors, ClockOffset, ClockDrifts, ClockStops,
-        LocalReadsSwitched;
+        LocalReadsSwitched, LostFile;
     operations:
         Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade,
         RenewCertificates, LostMajority, LostLogDisks, Restore;
@@ -80,6 +87,9 @@ kinds! {
         AddDatacenter, ReplaceDatacenter, RetireDatacenter;
     drills:
         GreedyLoad, SickLeaderLinks, PassingFileErrors, FillingViews;
+    pairs:
+        HiddenDamage, LaggingVoters, FullVoters, DeadVoters, ThinLink, SmallDisk, StalledViews,
+        DeadReplicas, FailedSync;
     alone:
         Wear;
     databases:
@@ -134,12 +144,21 @@ pub struct Event {
     /// Since the cluster was first healthy.
     pub at: Duration,
     pub lasts: Duration,
+    /// The second fault, if the event is a pair.
+    pub during: Option<Trigger>,
+}
+
+impl Event {
+    /// A single event, which has no number yet.
+    pub fn new(kind: Kind, at: Duration, lasts: Duration) -> Event {
+        Event { number: 0, kind, at, lasts, during: None }
+    }
 }
 
 pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
     let any_time = || length.mul_f64(chance.below(1000) as f64 / 1000.0);
     let mut events = Vec::new();
-    let mut add = |kind, at, lasts| events.push(Event { number: 0, kind, at, lasts });
+    let mut add = |kind, at, lasts| events.push(Event::new(kind, at, lasts));
 
     let rarity = chance.pick(&[2, 4, 8]);
     let mut faults: Vec<Kind> =
@@ -177,32 +196,26 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
                 Kind::Follow => any_time() / 4,
                 _ => length / 4 + any_time() * 3 / 4,
             };
-            events.push(Event { number: 0, kind, at, lasts: chance.ms(1000..=20_000) });
+            events.push(Event::new(kind, at, chance.ms(1000..=20_000)));
         }
     }
     // A third changes its topology, early enough for the other events to meet the change.
     for kind in if chance.one_in(3) { Kind::OF_TOPOLOGY } else { &[] }.iter().copied() {
         if !chance.one_in(3) {
-            events.push(Event {
-                number: 0,
-                kind,
-                at: any_time() / 2,
-                lasts: chance.ms(1000..=20_000),
-            });
+            events.push(Event::new(kind, any_time() / 2, chance.ms(1000..=20_000)));
         }
     }
     if chance.one_in(6) {
         let kind = chance.pick(Kind::OF_DATACENTERS);
-        events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
+        events.push(Event::new(kind, any_time() / 2, chance.ms(1000..=20_000)));
     }
     // A drill needs a healthy cluster, so it comes early.
     if chance.one_in(3) {
-        events.push(Event {
-            number: 0,
-            kind: chance.pick(Kind::DRILLS),
-            at: any_time() / 16,
-            lasts: chance.ms(4000..=20_000),
-        });
+        events.push(Event::new(
+            chance.pick(Kind::DRILLS),
+            any_time() / 16,
+            chance.ms(4000..=20_000),
+        ));
     }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
 }
@@ -212,7 +225,8 @@ pub fn add_for_databases(events: &mut Vec<Event>, chance: &Chance, length: Durat
     for &kind in Kind::OF_DATABASES {
         for _ in 0..chance.below(3) {
             let at = length.mul_f64(chance.below(1000) as f64 / 1000.0);
-            events.push(Event { number: events.len(), kind, at, lasts: chance.ms(1..=5000) });
+            events
+                .push(Event { number: events.len(), ..Event::new(kind, at, chance.ms(1..=5000)) });
         }
     }
 }
@@ -246,13 +260,17 @@ pub fn draw_for_shared_bucket(chance: &Chance) -> Vec<Event> {
     let mut at = Duration::ZERO;
     let schedule = |(number, kind)| {
         at += chance.ms(500..=15_000);
-        Event { number, kind, at, lasts: chance.ms(2000..=15_000) }
+        Event { number, ..Event::new(kind, at, chance.ms(2000..=15_000)) }
     };
     kinds.into_iter().enumerate().map(schedule).collect()
 }
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "#{} {:?}", self.number, self.kind)
+        write!(f, "#{} {:?}", self.number, self.kind)?;
+        match self.during {
+            Some(trigger) => write!(f, " during {trigger:?}"),
+            None => Ok(()),
+        }
     }
 }

@@ -8,14 +8,16 @@
 //! A [`Story`] has written events and work instead, and leaves only the details to the seed.
 
 mod events;
+mod pairs;
 mod programs;
 mod settings;
 mod story;
 mod topology;
 
 pub use events::{Event, Kind};
+pub use pairs::Trigger;
 pub use programs::Program;
-pub use settings::{FRAGILE_LOG_SCANS_EVERY, Settings};
+pub use settings::{FRAGILE_LOG_SCANS_EVERY, LARGE_RESERVE_BYTES, LogSetup, Settings};
 pub use story::Story;
 pub use topology::single_node;
 
@@ -76,6 +78,10 @@ impl Scenario {
             return Scenario::with_shared_bucket(seed, events, length);
         }
 
+        if seed % 5 == 3 {
+            return Scenario::of_pairs(seed);
+        }
+
         if seed % 25 == 7 {
             return Scenario::of_wear(seed);
         }
@@ -128,14 +134,43 @@ impl Scenario {
             &chance,
         );
         let length = chance.ms(200_000..=900_000);
+        let events = vec![Event::new(Kind::Wear, Duration::ZERO, length)];
+        Scenario::without_other_faults(seed, topology, events, length, length / 30)
+    }
+
+    /// A cluster that meets a few pairs of faults.
+    fn of_pairs(seed: u64) -> Scenario {
+        let chance = Chance::new(seed, "scenario");
+        let events = pairs::draw(&Chance::new(seed, "events"));
+        let voters = chance.pick(&[3, 3, 3, 5]);
+        let partitions = chance.pick(&[1, 1, 1, 2]);
+        // A view beside a log node does not stall.
+        let roles = match events.iter().any(|event| event.kind == Kind::StalledViews) {
+            true => topology::Roles::Separate,
+            false => chance.pick(&[topology::Roles::Separate, topology::Roles::Combined]),
+        };
+        let mut topology = topology::smallest(voters, partitions, roles, &chance);
+        pairs::keep_old_entries(&mut topology);
+        let length = events.iter().map(|event| event.lasts).sum();
+        Scenario::without_other_faults(seed, topology, events, length, Duration::from_secs(8))
+    }
+
+    /// `pause` is the usual one between two calls of a program.
+    fn without_other_faults(
+        seed: u64,
+        topology: Topology,
+        events: Vec<Event>,
+        length: Duration,
+        pause: Duration,
+    ) -> Scenario {
         Scenario {
             seed,
             clock_error: draw_clock_error(seed),
             loss: 0.0,
             length,
-            events: vec![Event { number: 0, kind: Kind::Wear, at: Duration::ZERO, lasts: length }],
-            planned: vec![Kind::Wear],
-            programs: programs::draw(seed, Job::ALL, topology.datacenters.len(), length / 30),
+            planned: events.iter().map(|event| event.kind).collect(),
+            events,
+            programs: programs::draw(seed, Job::ALL, topology.datacenters.len(), pause),
             claim_pause: None,
             has_indexes: false,
             has_databases: false,
@@ -178,6 +213,10 @@ impl Scenario {
 
     pub fn has_shared_bucket(&self) -> bool {
         Kind::OF_SHARED_BUCKET.iter().any(|kind| self.has_planned(*kind))
+    }
+
+    pub fn has_pairs(&self) -> bool {
+        Kind::PAIRS.iter().any(|kind| self.has_planned(*kind))
     }
 
     /// Whether the cluster has local reads at any time.

@@ -13,6 +13,28 @@ use std::time::Duration;
 
 /// The log that may rot is scanned at this interval instead of daily.
 pub const FRAGILE_LOG_SCANS_EVERY: Duration = Duration::from_secs(10);
+/// See [`LogSetup::LargeReserve`].
+pub const LARGE_RESERVE_BYTES: u64 = 4 << 20;
+
+/// How a pair of faults changes the settings of a log node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LogSetup {
+    Usual,
+    /// The node scans its log every few seconds.
+    FrequentScans,
+    /// The reserve is far larger than a segment, which takes a megabyte of a simulated disk.
+    LargeReserve,
+}
+
+impl LogSetup {
+    pub fn apply(self, options: &mut NodeOptions) {
+        match self {
+            LogSetup::Usual => {}
+            LogSetup::FrequentScans => options.log_store.scan_every = Duration::from_secs(3),
+            LogSetup::LargeReserve => options.log_store.reserve_bytes = LARGE_RESERVE_BYTES,
+        }
+    }
+}
 
 pub struct Settings {
     pub sizes: Sizes,
@@ -32,6 +54,7 @@ pub struct Settings {
     checkpoint: u64,
     block_bytes: u32,
     view_cache_bytes: u64,
+    copy_entries: Option<u64>,
     /// Replaces `history`.
     history_time: Option<Duration>,
 }
@@ -42,7 +65,7 @@ impl Settings {
         let sizes = draw_sizes(scenario.seed, node, Size::ALL);
         let clocks = Chance::new(scenario.seed, &format!("the clocks of {node}"));
         let error_ms = scenario.clock_error.unwrap_or_default().as_millis() as i64;
-        Settings {
+        let mut settings = Settings {
             clock_speed: clocks.pick(&[0.9951, 0.9999, 1.0, 1.0001, 1.0049]),
             clock_offset_ms: clocks.pick(&[-error_ms, -error_ms / 2, 0, error_ms / 2, error_ms]),
             sizes: if scenario.refuses_cuts { sizes.with(Size::CutRows, 1) } else { sizes },
@@ -61,9 +84,19 @@ impl Settings {
             checkpoint: chance.scaled(8..=100),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
             view_cache_bytes: chance.scaled(8 << 10..=1 << 20),
+            copy_entries: None,
             history_time: (scenario.history.is_none() && chance.one_in(3))
                 .then(|| chance.ms(10_000..=300_000)),
+        };
+        // Pairs need entries that only sealed segments have, and facts that only views have.
+        if scenario.has_pairs() {
+            settings.segment_bytes = chance.scaled(16 << 10..=32 << 10);
+            settings.entry_cache_bytes = settings.entry_cache_bytes.min(16 << 10);
+            settings.checkpoint = 8;
+            // Otherwise a view gives an interrupted copy up, because the log is so short.
+            settings.copy_entries = Some(8);
         }
+        settings
     }
 
     pub fn apply(&self, options: &mut NodeOptions) {
@@ -72,6 +105,7 @@ impl Settings {
         topology.view.history = self.history_time.is_none().then_some(self.history);
         topology.view.history_time = self.history_time;
         topology.view.checkpoint = Some(self.checkpoint);
+        options.view_copy_entries = self.copy_entries;
         let (log, view) = (&mut options.log_store, &mut options.view_store);
         log.segment_bytes = self.segment_bytes;
         log.journal_bytes = self.journal_bytes;

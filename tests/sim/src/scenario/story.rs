@@ -3,7 +3,8 @@
 //! What a seed does changes with every packet that the product sends differently. A story makes its
 //! aim so frequent that one of a few seeds reaches it, whatever those packets are.
 
-use super::{Event, Kind, LastLoss, Program, Scenario, draw_clock_error, draw_fragile, topology};
+use super::{Event, Kind, LastLoss, Program, Scenario, Trigger};
+use super::{draw_clock_error, draw_fragile, pairs, topology};
 use crate::chance::Chance;
 use crate::work::Job;
 use crate::{by_name, counters};
@@ -59,6 +60,8 @@ struct WrittenEvent {
     kind: Kind,
     #[serde(default)]
     lasts: u32,
+    /// The second fault of a pair.
+    during: Option<Trigger>,
     /// A sound cluster refuses this operation, so it is never counted.
     #[serde(default)]
     refused: bool,
@@ -96,7 +99,12 @@ impl Story {
             by_name(name, Bug::ALL)
                 .map_err(|advice| anyhow!("`finds` has the unknown bug {name}: {advice}"))?;
         }
-        for WrittenEvent { at, kind, .. } in &story.events {
+        for WrittenEvent { at, kind, during, .. } in &story.events {
+            let triggers = kind.triggers();
+            ensure!(
+                during.map_or(triggers.is_empty(), |trigger| triggers.contains(&trigger)),
+                "`during` of {kind:?} must be one of {triggers:?}"
+            );
             ensure!(
                 *at < story.seconds,
                 "{kind:?} at {at} s is not before the end: raise `seconds`"
@@ -158,6 +166,7 @@ impl Story {
             kind: event.kind,
             at: Duration::from_secs(event.at.into()),
             lasts: Duration::from_secs(event.lasts.into()),
+            during: event.during,
         });
         let length = Duration::from_secs(self.seconds.into());
         if self.has_shared_bucket() {
@@ -174,6 +183,10 @@ impl Story {
         );
         if let Some(local_reads) = self.local_reads {
             topology.log.read_lease = local_reads;
+        }
+
+        if self.events.iter().any(|event| event.during.is_some()) {
+            pairs::keep_old_entries(&mut topology);
         }
 
         let mut programs = Vec::new();

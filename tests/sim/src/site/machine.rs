@@ -2,10 +2,10 @@
 
 use super::Site;
 use crate::check::{Checker, Seen};
-use crate::scenario::Settings;
+use crate::scenario::{LogSetup, Settings};
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk};
-use beam_server::node::{Ending, Node, NodeOptions};
+use beam_server::node::{Ending, Node, NodeOptions, Progress};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimHost;
 use beam_wire::internal::LiveTopologyInternals;
@@ -36,12 +36,25 @@ pub struct Machine {
     pub is_off: Cell<bool>,
     /// Why the last start has failed.
     pub refusal: RefCell<Option<String>>,
+    /// What the next process changes in its settings.
+    pub log_setup: Cell<LogSetup>,
     holds: Cell<u32>,
     process: RefCell<Option<Env>>,
     /// The topology of the last process.
     topology: RefCell<Option<LiveTopology>>,
-    must_stop: Cell<bool>,
+    /// Returns the progress of the node, from its start until it begins to stop.
+    progress: RefCell<Option<Box<ProgressReader>>>,
+    stop: Cell<Option<Stop>>,
     changed: Notify,
+}
+
+type ProgressReader = dyn Fn() -> Option<Progress>;
+
+/// How a process was asked to end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stop {
+    AtOnce,
+    InTurn,
 }
 
 /// Keeps a machine from starting a process until this is dropped.
@@ -58,10 +71,12 @@ impl Machine {
             roles: node.roles.clone(),
             is_off: Cell::new(false),
             refusal: RefCell::default(),
+            log_setup: Cell::new(LogSetup::Usual),
             holds: Cell::new(0),
             process: RefCell::default(),
             topology: RefCell::default(),
-            must_stop: Cell::new(false),
+            progress: RefCell::default(),
+            stop: Cell::new(None),
             changed: Notify::new(),
         };
         machine.host.set_work(machine.settings.work);
@@ -80,6 +95,16 @@ impl Machine {
         self.process.borrow().as_ref().map_or(0, |env| env.tasks().count())
     }
 
+    /// How far its log and its views are. A node that does not run has neither.
+    pub fn progress(&self) -> Progress {
+        self.progress.borrow().as_ref().and_then(|read| read()).unwrap_or_default()
+    }
+
+    /// Whether its node runs, and was not asked to end.
+    pub fn is_staying(&self) -> bool {
+        self.progress.borrow().is_some() && self.stop.get().is_none()
+    }
+
     pub fn hold(self: &Rc<Machine>) -> Hold {
         self.holds.set(self.holds.get() + 1);
         Hold(self.clone())
@@ -93,8 +118,22 @@ impl Machine {
 
     /// Asks the process to end, as SIGTERM does.
     pub fn stop(&self) {
-        self.must_stop.set(true);
+        self.stop.set(Some(Stop::AtOnce));
         self.changed.notify_waiters();
+    }
+
+    /// As [`Machine::stop`], with `--stop-in-turn`. Only scenarios with pairs take turns.
+    pub fn stop_in_turn(&self) {
+        self.stop.set(Some(Stop::InTurn));
+        self.changed.notify_waiters();
+    }
+
+    /// Stops the process. The machine stays off for as long as the result is kept.
+    pub async fn shut_down(self: &Rc<Machine>) -> Hold {
+        let hold = self.hold();
+        self.stop();
+        self.until_down().await;
+        hold
     }
 
     /// Lets the process take over the site's topology, as if its file had changed.
@@ -143,6 +182,22 @@ impl Machine {
         site.view_disks.below(&self.view_directory())
     }
 
+    /// The disk with the segments of one of its views, once the view has opened that.
+    pub fn disks_of_view(&self, site: &Site, number: u64) -> Vec<SimDisk> {
+        let directory = match number {
+            0 => self.view_directory(),
+            _ => self.view_directory().join(number.to_string()),
+        };
+        site.view_disks.below(&directory.join("segments"))
+    }
+
+    pub fn disks_of(&self, site: &Site, role: Role) -> Vec<SimDisk> {
+        match role {
+            Role::Log => Vec::from_iter(self.log_disk(site).as_deref().cloned()),
+            _ => self.segment_disks(site),
+        }
+    }
+
     pub fn disks(&self, site: &Site) -> Vec<SimDisk> {
         self.segment_disks(site)
             .into_iter()
@@ -183,7 +238,7 @@ impl Machine {
             let env =
                 site.world.clone().with_sizes(self.settings.sizes.clone()).env(self.name.as_str());
             self.process.replace(Some(env.clone()));
-            self.must_stop.set(false);
+            self.stop.set(None);
             site.recorder.note(&self.name, "starts");
             let options = self.options(&site);
             let topology = site.cluster.borrow().following(options.topology.clone());
@@ -193,11 +248,16 @@ impl Machine {
             self.refusal.replace(None);
             match started {
                 Ok(Ok(node)) => {
+                    self.progress.replace(Some(Box::new(node.progress())));
+                    if site.scenario.has_pairs() {
+                        node.take_turns(Arc::new(node.readiness()), Duration::ZERO);
+                    }
                     tokio::select! {
                         biased;
                         () = self.until(|| env.tasks().is_killed()) => {}
-                        () = self.serve(&site, &node) => self.kill(&site),
+                        () = self.serve(&site, &env, &node) => self.kill(&site),
                     }
+                    self.progress.replace(None);
                     node.gone().await;
                 }
                 Ok(Err(error)) => {
@@ -217,10 +277,16 @@ impl Machine {
     }
 
     /// Waits until the node ends, and lets it close.
-    async fn serve(&self, site: &Site, node: &Node) {
+    async fn serve(&self, site: &Site, env: &Env, node: &Node) {
+        let stopping = self.until(|| self.stop.get() == Some(Stop::AtOnce));
+        let taking_turn = async {
+            self.until(|| self.stop.get() == Some(Stop::InTurn)).await;
+            Box::pin(env.scope(node.wait_for_turn())).await;
+        };
         tokio::select! {
             biased;
-            () = self.until(|| self.must_stop.get()) => site.recorder.note(&self.name, "stops"),
+            () = stopping => site.recorder.note(&self.name, "stops"),
+            () = taking_turn => site.recorder.note(&self.name, "stops in its turn"),
             ending = node.ended() => match ending {
                 Ending::Restart(why) => site.recorder.note(&self.name, format!("restarts {why}")),
                 Ending::Failed(why) => site
@@ -228,6 +294,7 @@ impl Machine {
                     .violate(Checker::Panic, format!("{} has failed: {why}", self.name)),
             },
         }
+        self.progress.replace(None);
         if site.env.timeout(STOP_WITHIN, node.close()).await.is_err() {
             site.recorder.note(&self.name, "is killed, because it has not stopped in time");
         }
@@ -240,6 +307,7 @@ impl Machine {
             .node_options(&self.name, &site.env)
             .expect("the node is in the topology");
         self.settings.apply(&mut options);
+        self.log_setup.get().apply(&mut options);
         options.view_directory = self.view_directory();
         options.view_store.disks = site.view_disks.clone();
         options.view_store.budget = Budget::new(|_| u64::MAX / 2);

@@ -2,6 +2,7 @@
 
 mod machine;
 pub mod network;
+pub mod records;
 
 pub use machine::{Hold, Machine};
 
@@ -11,7 +12,7 @@ use crate::check::history::History;
 use crate::operator::{Operator, databases};
 use crate::recorder::Recorder;
 use crate::scenario::{Event, Kind, Scenario};
-use anyhow::Result;
+use anyhow::{Result, bail};
 use beam_certs::days;
 use beam_client::Client;
 use beam_tests::SimCluster;
@@ -260,6 +261,26 @@ impl Site {
     /// Waits for as long as a fault lasts, but not beyond the time at which everything heals.
     pub async fn outlast(&self, duration: Duration) {
         self.env.sleep_until(self.heals_at.get().min(self.env.now() + duration)).await
+    }
+
+    /// Repeats a call until it succeeds. A call that has begun is awaited, because other checkers
+    /// need its outcome.
+    pub async fn succeeds_within<T, E: Display>(
+        &self,
+        limit: Duration,
+        call: impl AsyncFn() -> Result<T, E>,
+    ) -> Result<T> {
+        let began = self.env.now();
+        loop {
+            match (call().await, self.env.now() - began) {
+                (Ok(value), took) if took <= limit => return Ok(value),
+                (Ok(_), took) => bail!("it has taken {took:?}"),
+                (Err(error), took) if took >= limit => {
+                    bail!("it still fails after {took:?}: {error}")
+                }
+                (Err(_), _) => self.env.sleep(Duration::from_millis(500)).await,
+            }
+        }
     }
 
     pub fn is_healed(&self) -> bool {

@@ -1,6 +1,7 @@
 //! What the clients do through the SDK. They judge nothing but errors and deadlines: they record
 //! their calls for the checkers.
 
+pub mod ballast;
 pub mod data;
 mod open;
 mod past;
