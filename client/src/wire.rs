@@ -160,15 +160,14 @@ pub mod message {
     /// Calls that log nodes answer.
     pub mod log {
         pub use beam_wire::message::log::{
-            Appended, AppendedMarked, Apply, BODY_BYTES_MAX, Base, CONTACT_EVERY, Change,
-            Entries, Entry, EpochBegan, EpochStart, Followed, LeaderId, Lineage,
-            LogAppend, LogAppendMarked, LogChange, LogChangeReply, LogClock, LogContact,
-            LogContactReply, LogDiscard, LogEnd, LogFollow, LogIdentity, LogInfo, LogInfoReply,
-            LogPlace, LogProve, LogProveReply, LogRead, LogRecover, LogRecoverReply, LogSeal,
-            LogStamps, LogStatus, LogStatusReply, LogTail, LogWitness, LogWitnessReply, Member,
-            MemberName, PLACES_MAX, Place, Plan, Promised, Proposal, Proposals,
-            Proposed, RecoverOrder, RecoverPart, RoundTrip, STAMPS_MAX, Stamps,
-            Standing, shared_up_to,
+            Appended, AppendedMarked, Apply, BODY_BYTES_MAX, Base, CONTACT_EVERY, Change, Entries,
+            Entry, EpochBegan, EpochStart, Followed, LeaderId, Lineage, LogAppend, LogAppendMarked,
+            LogChange, LogChangeReply, LogClock, LogContact, LogContactReply, LogDiscard, LogEnd,
+            LogFollow, LogIdentity, LogInfo, LogInfoReply, LogPlace, LogProve, LogProveReply,
+            LogRead, LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus, LogStatusReply,
+            LogTail, LogWitness, LogWitnessReply, Member, MemberName, PLACES_MAX, Place, Plan,
+            Promised, Proposal, Proposals, Proposed, RecoverOrder, RecoverPart, RoundTrip,
+            STAMPS_MAX, Stamps, Standing, shared_up_to,
         };
     }
 

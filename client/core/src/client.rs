@@ -15,8 +15,8 @@ use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
-use beam_wire::message::support::Support;
 use beam_wire::message::request::Bounded;
+use beam_wire::message::support::Support;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service,
     Tls,

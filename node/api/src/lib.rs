@@ -143,8 +143,13 @@ impl ApiRole {
         let fanout =
             Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
-        let space =
-            Arc::new(space::Space::new(env, peers.clone(), directory.clone(), log.clone(), datacenter.clone()));
+        let space = Arc::new(space::Space::new(
+            env,
+            peers.clone(),
+            directory.clone(),
+            log.clone(),
+            datacenter.clone(),
+        ));
         let writes = Arc::new(write::WriteShared::new(
             env,
             node.clone(),

@@ -21,12 +21,12 @@ use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
 use super::time::Clocks;
 use crate::consensus::demand::Requests;
-use crate::consensus::voter_reports::VoterReports;
 use crate::consensus::group::{Group, Leader, names};
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::consensus::quorum::Quorum;
 use crate::consensus::transfer::Transfers;
+use crate::consensus::voter_reports::VoterReports;
 use backlog::Backlog;
 use beam_remote::log::pipeline::Class;
 use beam_wire::error::{CallError, Code};
@@ -164,14 +164,15 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
             Leader::ThisNode if appends.has_just_lost_majority() => {
                 group.env.sleep(REFUSED_PAUSE).await
             }
-            Leader::ThisNode if readiness.bootstrap.is_initialized() => match voter_reports.blocking()
-            {
-                None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
-                None => appends.propose().await?,
-                Some(nodes) => {
-                    queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) })
+            Leader::ThisNode if readiness.bootstrap.is_initialized() => {
+                match voter_reports.blocking() {
+                    None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
+                    None => appends.propose().await?,
+                    Some(nodes) => {
+                        queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) })
+                    }
                 }
-            },
+            }
             Leader::ThisNode => {
                 tokio::select! { biased;
                     _ = readiness.bootstrap.initialized() => {}

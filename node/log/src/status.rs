@@ -44,7 +44,8 @@ pub(crate) struct Leaving {
 impl Leaving {
     fn warning(&self) -> Option<Complaint> {
         let is_so = self.to_stop.load(Ordering::SeqCst) || self.to_rebuild.load(Ordering::SeqCst);
-        is_so.then(|| Complaint::new(Problem::Leaving, "it is about to stop, or to rebuild its log"))
+        is_so
+            .then(|| Complaint::new(Problem::Leaving, "it is about to stop, or to rebuild its log"))
     }
 }
 
@@ -73,7 +74,8 @@ impl Status {
     fn warnings(&self) -> Vec<Complaint> {
         let Readiness { store, bootstrap, removed, .. } = &self.readiness;
         let mut warnings = Vec::new();
-        let hang = hung_disk::warning(store).map(|why| Complaint::new(Problem::FailingLogDisk, why));
+        let hang =
+            hung_disk::warning(store).map(|why| Complaint::new(Problem::FailingLogDisk, why));
         warnings.extend(self.outage.failure().or(hang));
         warnings.extend(store.damage().map(|damage| damage.warning()));
         warnings.extend(store.scan_warning().map(Complaint::plain));

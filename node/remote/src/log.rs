@@ -190,7 +190,8 @@ impl RemoteLog {
     /// right as the clocks of the log nodes.
     pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
         let tail = LogTail { linearizable: true, forwarded: false };
-        let request = TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } };
+        let request =
+            TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } };
         Box::pin(async move { self.ask_tail(&request, deadline).await })
     }
 

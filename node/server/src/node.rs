@@ -260,7 +260,10 @@ impl Node {
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks()
-            .serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory, options.listen))
+            .serve(
+                "node.vitals",
+                vitals::watch(env.clone(), roles.clone(), options.memory, options.listen),
+            )
             .detach();
         env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();
         if topology.nodes.len() == 1 {

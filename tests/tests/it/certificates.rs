@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use beam_certs::{Credentials, Revocations, Revoked, days};
-use beam_control::expiry::survey;
+use beam_control::health::gather;
 use beam_server::local::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -64,18 +64,19 @@ fn nodes_with_old_certificates_are_found() {
     with_large_stack(|| {
         SimWorld::run_with_clock(23, 100, |world| async move {
             let mut cluster = SimCluster::start(world, 0.0, |topology| {
-                topology.nodes.retain(|n| n.has_role(Role::Log))
+                topology.verdicts.slots_log2 = 12;
+                topology.nodes.retain(|node| !node.has_role(Role::View));
             })
             .await?;
             let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
-            let (peers, names, _) = cluster.nodes(&home)?;
-            names.ready(&env, PATIENCE).await?;
-            ensure!(survey(&env, &peers, &names).await.is_empty());
-            env.sleep(Duration::from_secs(25)).await;
-            let (peers, names, _) = cluster.nodes(&home)?;
-            names.ready(&env, PATIENCE).await?;
-            let found = survey(&env, &peers, &names).await;
-            ensure!(found.len() == 3 && found.iter().all(|node| node.days == 0), "{found:?}");
+            let client = cluster.clients(PATIENCE).await?.remove(&home).expect("it has a client");
+            let topology = &cluster.topology;
+            ensure!(gather(&client).await?.reports(topology).expiring.is_empty());
+            env.sleep(Duration::from_secs(23)).await;
+            let gathered = gather(&client).await?;
+            let found = gathered.reports(topology).expiring;
+            let are_all_due = found.len() == topology.nodes.len();
+            ensure!(are_all_due && found.iter().all(|node| node.days == 0), "{found:?}");
             Ok(())
         })
     });

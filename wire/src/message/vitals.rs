@@ -136,8 +136,9 @@ pub enum Ailment {
 
 fn known_ailments<S: Serializer>(ailments: &[Ailment], serializer: S) -> Result<S::Ok, S::Error> {
     use Ailment::{FewOpenFiles, FrozenFiles, SmallBuffers};
-    let is_new =
-        |ailment: &Ailment| matches!(ailment, SmallBuffers { .. } | FewOpenFiles { .. } | FrozenFiles);
+    let is_new = |ailment: &Ailment| {
+        matches!(ailment, SmallBuffers { .. } | FewOpenFiles { .. } | FrozenFiles)
+    };
     let is_known = |ailment: &&Ailment| !(is_new(ailment) && previous_release::is_reader());
     Vec::from_iter(ailments.iter().filter(is_known)).serialize(serializer)
 }

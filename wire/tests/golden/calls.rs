@@ -135,7 +135,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             let node = NodeStatus {
                 node: name("log-va"),
                 datacenter: name("va"),
-                status: Err("no answer".into()),
+                status: Err(beam_wire::Complaint::plain("no answer")),
             };
             samples.add("one", ApiMetrics);
             samples
@@ -623,7 +623,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             let views = NodeStatus {
                 node: name("view-va-1a"),
                 datacenter: name("va"),
-                status: Err("no answer".to_string()),
+                status: Err(beam_wire::Complaint::plain("no answer")),
             };
             samples.add("error", views.clone());
             let reply = ApiStatusReply {

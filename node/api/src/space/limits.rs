@@ -166,9 +166,10 @@ impl fmt::Display for Shortage {
                 "all replicas of a partition are",
                 "Delete facts, drop a graph or a database, or give the views larger disks",
             ),
-            Disk::Log => {
-                ("the disks that the log needs for a quorum are", "Free space there, or run `beam log truncate`")
-            }
+            Disk::Log => (
+                "the disks that the log needs for a quorum are",
+                "Free space there, or run `beam log truncate`",
+            ),
         };
         write!(
             f,
@@ -232,7 +233,8 @@ mod tests {
         let at = |appended_bytes, newest| Position { appended_bytes, newest: LogIndex(newest) };
         let first = Report::new(view(0, 400), at(50, 7), None);
         let behind = Report::new(view(0, 400), at(150, 8), Some(&first));
-        let limits = Limits::of(&[(Name::new("view").unwrap(), behind)].into(), &LogQuorum::default());
+        let limits =
+            Limits::of(&[(Name::new("view").unwrap(), behind)].into(), &LogQuorum::default());
         let is_certain = |bytes| limits.shortage(150, bytes).map(|shortage| shortage.is_certain);
         assert_eq!([100, 101, 201].map(is_certain), [None, Some(false), Some(true)]);
     }

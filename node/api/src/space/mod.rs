@@ -85,7 +85,13 @@ impl SpaceState {
 }
 
 impl Space {
-    pub fn new(env: &Env, peers: Peers, directory: Directory, log: RemoteLog, datacenter: Name) -> Space {
+    pub fn new(
+        env: &Env,
+        peers: Peers,
+        directory: Directory,
+        log: RemoteLog,
+        datacenter: Name,
+    ) -> Space {
         let (ledger, known, wanted) = Default::default();
         Space { env: env.clone(), peers, directory, log, datacenter, ledger, known, wanted }
     }

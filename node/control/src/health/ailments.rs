@@ -113,7 +113,11 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
              reserve. Inserts are refused when {} nearly full",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),
-            if *role == Role::Log { "the voters that a quorum needs are" } else { "all its replicas are" },
+            if *role == Role::Log {
+                "the voters that a quorum needs are"
+            } else {
+                "all its replicas are"
+            },
         ),
         Ailment::LossyLink { to, percent } => {
             format!(

@@ -7,8 +7,8 @@ use super::log::is_disk_fault;
 use super::restoring;
 use super::survival::Loss;
 use crate::truncation::Retention;
+use beam_wire::Name;
 use beam_wire::message::api::NodeStatus;
-use beam_wire::{Name, Role};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Replaces the findings that follow from the loss of a datacenter by one that says so.
@@ -47,14 +47,10 @@ fn down<'a>(reports: &Reports<'a>) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
     fn state<T>(node: &NodeStatus<T>) -> (&Name, &Name, bool) {
         (&node.datacenter, &node.node, node.status.is_ok())
     }
-    let Reports { status, checks, topology, .. } = *reports;
+    let Reports { status, checks, .. } = *reports;
     // A log node that refuses calls because of its disk is up.
     let log = status.log.iter().map(|node| {
-        (
-            &node.datacenter,
-            &node.node,
-            node.status.as_ref().err().is_none_or(is_disk_fault),
-        )
+        (&node.datacenter, &node.node, node.status.as_ref().err().is_none_or(is_disk_fault))
     });
     let api = checks.api.iter().map(state);
     let restoring = restoring::nodes(reports)
@@ -69,12 +65,6 @@ fn down<'a>(reports: &Reports<'a>) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
     let mut down: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
     for &(datacenter, node, _) in nodes.iter().filter(|(datacenter, ..)| !is_up(datacenter)) {
         down.entry(datacenter).or_default().insert(node);
-    }
-    // Older api nodes do not report one another.
-    for node in topology.nodes_with(Role::Api).filter(|_| checks.is_none()) {
-        if let Some(nodes) = down.get_mut(&node.datacenter) {
-            nodes.insert(&node.name);
-        }
     }
     down
 }

@@ -2,17 +2,17 @@
 
 use super::backups::BackupFault;
 use super::config::{ConfigFault, ConfigRemedy};
-use beam_wire::Complaint;
-use beam_wire::message::log::Lag;
-use beam_wire::problem::Restoring;
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
+use beam_wire::Complaint;
 use beam_wire::message::contain::Suspect;
+use beam_wire::message::log::Lag;
 use beam_wire::message::ownership::RefusalKind;
 use beam_wire::message::repairs::Record;
 use beam_wire::message::view::{Served, ViewProblem};
 use beam_wire::message::vitals::Ailment;
+use beam_wire::problem::Restoring;
 use beam_wire::{LogIndex, Name};
 
 /// Something that an operator should know.

@@ -46,8 +46,7 @@ pub async fn gather(client: &Client) -> Result<Gathered, ClientError> {
             expiring(client),
         )
     };
-    let (of_api_nodes, past, backups, repairs) =
-        tokio::join!(biased; of_api_nodes, client.past(), client.backup_details(), client.repairs());
+    let (of_api_nodes, past, backups, repairs) = tokio::join!(biased; of_api_nodes, client.past(), client.backup_details(), client.repairs());
     let (status, load, checks, quarantined, configs, vitals, expiring) = of_api_nodes?;
     Ok(Gathered {
         status,

@@ -117,7 +117,9 @@ fn cause_fields(cause: &Cause) -> Value {
             "datacenter": datacenter.as_str(),
             "error": error.message,
         }),
-        Cause::Restoring { node, datacenter, state } => super::restoring::document(state, node, datacenter),
+        Cause::Restoring { node, datacenter, state } => {
+            super::restoring::document(state, node, datacenter)
+        }
         Cause::ViewLagging { node, datacenter, entries, is_receiving } => json!({
             "kind": "view_lagging",
             "node": node.as_str(),

@@ -32,6 +32,7 @@ mod text;
 mod views;
 
 pub use backups::{BackupFault, backup_sentence, refusal_choices, upload_sentence};
+pub use beam_wire::problem::Restoring;
 pub use config::{ConfigFault, ConfigRemedy, Expiries};
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, hide_facts, load_document};
@@ -39,7 +40,6 @@ pub use excerpt::{excerpt, one_line, printable};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use gather::{Gathered, gather};
 pub use log::{Standing, standing};
-pub use beam_wire::problem::Restoring;
 pub use restoring::restore_progress;
 pub use standby::StandbyData;
 pub use survival::Loss;

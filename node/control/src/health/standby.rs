@@ -70,9 +70,7 @@ impl fmt::Display for StandbyData {
 /// The log node of a standby. It takes part in no consensus, so it alone has no interval of
 /// heartbeats.
 pub(super) fn log_node<'a>(reports: &Reports<'a>) -> Option<&'a LogStatusReply> {
-    reports.checks.log
-        .iter()
-        .find(|node| node.heartbeat_ms == 0)
+    reports.checks.log.iter().find(|node| node.heartbeat_ms == 0)
 }
 
 /// Why a standby has no version yet. Its views start only then, so all other findings would

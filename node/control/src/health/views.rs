@@ -4,8 +4,8 @@ use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
 use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, Spare, ViewReport};
 use crate::partitions::{differ, prevailing, topology_lines};
-use beam_wire::Partitioning;
 use crate::redundancy::view_counts;
+use beam_wire::Partitioning;
 use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Served, ViewProblem, ViewState, ViewStatusReply};
 use beam_wire::topology::Node;
@@ -37,8 +37,8 @@ impl<'a> Views<'a> {
         let unreachable = unreachable.map(|view| (&view.node, &view.datacenter));
         let planned = coverage::with_unreachable(coverage::planned(topology), unreachable);
 
-        let paces: &[(Name, Pace)] = checks.map_or(&[], |checks| &checks.views);
-        let reported = checks.into_iter().flat_map(|checks| &checks.problems);
+        let paces: &[(Name, Pace)] = &checks.views;
+        let reported = checks.problems.iter();
         let mut problems: Vec<_> =
             reported.map(|(node, problem)| (node, problem.clone())).collect();
         // A view of an older release does not notice this itself.

@@ -110,8 +110,9 @@ async fn watch(
 
 /// The members that respond, and have not reached the goal or have no connection to the leader.
 fn member_paces(goal: Version, log: &[Seen]) -> Vec<(Name, Pace)> {
-    let leaders =
-        log.iter().filter(|seen| seen.last.info.leads() && seen.last.info.epoch == Some(goal.epoch));
+    let leaders = log
+        .iter()
+        .filter(|seen| seen.last.info.leads() && seen.last.info.epoch == Some(goal.epoch));
     let Some(leader) = leaders.max_by_key(|seen| seen.last.info.term) else { return Vec::new() };
     // Only the leader knows what a member has on disk, and only the member whether it still has
     // that.

@@ -394,7 +394,10 @@ impl Hosts {
     }
 
     fn reports(&self) -> Vec<NodeReport> {
-        let down = |host: &Host| NodeReport { views: Err(beam_wire::Complaint::plain("down")), ..host.report.clone() };
+        let down = |host: &Host| NodeReport {
+            views: Err(beam_wire::Complaint::plain("down")),
+            ..host.report.clone()
+        };
         self.0.iter().map(|host| if host.up { host.report.clone() } else { down(host) }).collect()
     }
 

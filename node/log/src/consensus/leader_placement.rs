@@ -13,13 +13,13 @@
 //! links.
 
 use super::demand::{Better, Demands};
-use super::voter_reports::VoterReports;
 use super::group::Group;
 use super::leadership::Leadership;
 use super::link_probe::{Examination, examine};
 use super::lost_leaders::LostLeaders;
 use super::network::{Network, QUICK};
 use super::transfer::Transfers;
+use super::voter_reports::VoterReports;
 use crate::info::info;
 use crate::recovery::superseded::Superseded;
 use crate::storage::store::LogStore;
@@ -266,7 +266,8 @@ impl LeaderPlacement {
         let (now, lease) = (self.group.env.now(), self.group.timers().election_max);
         // Members copy the log from the leader, so a damaged voter leads only in an emergency.
         let takes_damaged = self.store.is_full() || self.store.hangs();
-        let others = members.into_iter().filter(|member| member.voter && member.raft_id != metrics.id);
+        let others =
+            members.into_iter().filter(|member| member.voter && member.raft_id != metrics.id);
         let voters = others.map(|member| {
             let id = member.raft_id;
             let status = self.voter_reports.of(id);

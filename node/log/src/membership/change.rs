@@ -164,12 +164,7 @@ impl Changes {
             }
             let config = &metrics.membership_config;
             let at = config.log_id().index().unwrap_or(0);
-            (
-                config.membership().clone(),
-                at,
-                metrics.last_log_index.unwrap_or(0),
-                metrics.id,
-            )
+            (config.membership().clone(), at, metrics.last_log_index.unwrap_or(0), metrics.id)
         };
         let members = info(group, &readiness.store).members;
         let healths = members.iter().map(|member| async {

@@ -200,9 +200,7 @@ impl PlanInput {
     fn transfer_target(&self, voters: &BTreeSet<u64>, drained: &BTreeSet<Name>) -> Option<u64> {
         let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
         let can = |id: &u64| {
-            *id != self.leader
-                && self.counts(*id)
-                && at(id).is_some_and(|dc| !drained.contains(dc))
+            *id != self.leader && self.counts(*id) && at(id).is_some_and(|dc| !drained.contains(dc))
         };
         let matched = |id: &u64| self.health(*id).matched;
         let has_views = |id: &u64| at(id).is_some_and(|dc| !self.witnesses.contains(dc));

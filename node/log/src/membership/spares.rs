@@ -50,7 +50,8 @@ impl Spares {
             group.env.sleep(LOOK_EVERY).await;
             let pairs = if group.is_leader() { self.pairs() } else { self.leaders_pairs().await };
             let Some(pairs) = pairs else { continue };
-            let longer = |pair| (pair, silences.get(&pair).map_or(Duration::ZERO, |s| *s + LOOK_EVERY));
+            let longer =
+                |pair| (pair, silences.get(&pair).map_or(Duration::ZERO, |s| *s + LOOK_EVERY));
             silences = pairs.into_iter().map(longer).collect();
             if silences.is_empty() || !group.is_leader() {
                 continue;
@@ -133,10 +134,9 @@ impl Spares {
         });
         let nodes =
             |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
-        let pairs = pairs
-            .filter(|pair| {
-                nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))
-            });
+        let pairs = pairs.filter(|pair| {
+            nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))
+        });
         Some(pairs.collect())
     }
 

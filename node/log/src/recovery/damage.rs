@@ -131,7 +131,9 @@ mod tests {
             heartbeat_ms: 0,
             lease_ms: 0,
             round_trips: Vec::new(),
-            warnings: Vec::from_iter(node.ends_with('!').then(|| Complaint::new(Problem::DamagedSegment, ""))),
+            warnings: Vec::from_iter(
+                node.ends_with('!').then(|| Complaint::new(Problem::DamagedSegment, "")),
+            ),
         };
         nodes.split(' ').map(status).collect()
     }

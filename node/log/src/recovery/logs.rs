@@ -104,7 +104,9 @@ impl<'a> Logs<'a> {
                 return Some(NoRecovery::HasLeader { leader: node.name.clone(), ms_ago });
             }
         }
-        let voting = self.current().filter(|node| !node.state.reply.status.has(&beam_wire::Problem::OlderDisk));
+        let voting = self
+            .current()
+            .filter(|node| !node.state.reply.status.has(&beam_wire::Problem::OlderDisk));
         let ids: BTreeSet<u64> = voting.map(|node| node.info().raft_id).collect();
         let sets: Vec<BTreeSet<u64>> =
             newest.state.reply.voters.iter().map(|set| set.iter().copied().collect()).collect();

@@ -11,13 +11,13 @@ use crate::membership::members::{
     Candidate, Decision, Health, MembershipStep, PlanInput, Unanswered, decide, finish,
 };
 use crate::types::{LogNode, Membership};
+use beam_control::redundancy::Shortfall;
 use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName, Plan};
 use goldenscript::Context;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use beam_control::redundancy::Shortfall;
 use std::fmt::Write;
 
 const LAST: u64 = 9999;

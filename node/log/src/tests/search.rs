@@ -30,7 +30,7 @@ fn a_probe_is_answered_only_if_the_log_has_the_last_entry_of_the_voter() {
             (id(2, 12), None),
         ];
         for (voter_last, expected) in table {
-            assert_eq!(answer(voter_last, &probe, &store).await.unwrap(), expected, "{voter_last}");
+            assert_eq!(answer(voter_last, &probe, &store), expected, "{voter_last}");
         }
     });
 }

@@ -168,8 +168,8 @@ fn reading_a_truncated_entry_fails() {
         assert_eq!(error.to_string(), "the log begins at 10, not at 9");
         assert_eq!(store.read(10, 10, 1000).await.unwrap()[0].0, 10);
         assert!(store.state().bytes < bytes);
-        assert_eq!(store.log_id(9).await.unwrap(), None);
-        assert_eq!(store.log_id(10).await.unwrap(), Some(id(1, 10)));
+        assert_eq!(store.log_id(9), None);
+        assert_eq!(store.log_id(10), Some(id(1, 10)));
     });
 }
 

@@ -27,7 +27,7 @@ pub async fn until_serving(
                     if let Some(view) =
                         status.views.iter().find(|v| !v.status.as_ref().is_ok_and(is_serving))
                     {
-                        let why = view.status.as_ref().err().cloned().unwrap_or_default();
+                        let why = view.status.as_ref().err().map_or("", |why| &why.message);
                         waits = Some(format!(
                             "view {} is not serving yet, as seen from {datacenter} {why}",
                             view.node

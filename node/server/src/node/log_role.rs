@@ -70,14 +70,15 @@ impl LogStart {
         {
             tracing::error!("{}", refusal.message);
         }
-        roles.start(|running| {
-            (running.log, running.log_outage) = (role.clone().ok(), refusal)
-        });
+        roles.start(|running| (running.log, running.log_outage) = (role.clone().ok(), refusal));
         Ok(role)
     }
 
     /// Ends only with an error that is not of the disk.
-    async fn keep_running(self, mut role: Result<Arc<LogRole>, OutOfService>) -> Result<(), LogError> {
+    async fn keep_running(
+        self,
+        mut role: Result<Arc<LogRole>, OutOfService>,
+    ) -> Result<(), LogError> {
         let mut pause = BETWEEN_ATTEMPTS;
         loop {
             let began = self.env.now();
@@ -94,8 +95,7 @@ impl LogStart {
             self.env.sleep(pause.pause()).await;
 
             // Dropping the role closes its files.
-            self.roles
-                .start(|running| (running.log, running.log_outage) = (None, Some(refusal)));
+            self.roles.start(|running| (running.log, running.log_outage) = (None, Some(refusal)));
             if let Some(finding) = damage {
                 self.rebuild(&finding).await;
             }

@@ -67,7 +67,8 @@ impl Spare {
                 let (reports, log) =
                     join(self.nodes.survey(), self.nodes.log_state(&own.datacenter, &self.log))
                         .await;
-                if let Some(takeover) = watch.look(env.now() - began, own, &topology, &known.repairs, &reports, log)
+                if let Some(takeover) =
+                    watch.look(env.now() - began, own, &topology, &known.repairs, &reports, log)
                 {
                     self.take_over(takeover, patience).await;
                 }

@@ -160,7 +160,8 @@ impl Leaver<'_> {
             directory: network.directory.clone(),
         };
         let asked = deputies.into_iter().map(|node| async {
-            let standing = self.env.timeout(ANSWER_WITHIN, self.ask(network, &node)).await.ok()??;
+            let standing =
+                self.env.timeout(ANSWER_WITHIN, self.ask(network, &node)).await.ok()??;
             let Standing::Stays(serves) = standing else { return None };
             let counting = match goal {
                 Some(goal) if !serves.is_empty() => {
@@ -180,7 +181,8 @@ impl Leaver<'_> {
         let deadline = self.env.now() + PATIENCE;
         loop {
             let reply = view.reply(false).await;
-            let (epoch, index) = reply.instances.iter().map(|own| view_version(&own.status)).max()?;
+            let (epoch, index) =
+                reply.instances.iter().map(|own| view_version(&own.status)).max()?;
             let applied = Version { epoch: epoch?, index };
             if Some(applied) >= newest || self.env.now() >= deadline {
                 return Some(applied);

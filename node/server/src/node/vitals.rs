@@ -1,8 +1,8 @@
 //! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that
 //! means.
 
-use super::{MemoryPlan, limits};
 use super::roles::{Roles, Running};
+use super::{MemoryPlan, limits};
 use beam_control::telemetry::vitals::{PAUSE_MIN, SAMPLE_EVERY, Samples, UNSAVED_MAX};
 use beam_wire::env::Env;
 use beam_wire::internal::PeerInternals;
@@ -21,7 +21,12 @@ const TICK: Duration = Duration::from_millis(250);
 const SPACE_WITHIN: Duration = Duration::from_millis(200);
 
 /// Keeps the vitals of a node up to date. Never returns.
-pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan>, listen: SocketAddr) {
+pub(super) async fn watch(
+    env: Env,
+    roles: Arc<Roles>,
+    memory: Option<MemoryPlan>,
+    listen: SocketAddr,
+) {
     let (mut counters, mut samples, mut links) =
         (Counters::default(), Samples::default(), Links::default());
     let too_little_memory = memory.and_then(MemoryPlan::ailment);
@@ -86,7 +91,8 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
 
         let few_open_files =
             if env.is_simulated() { None } else { env.blocking(limits::few_open_files).await };
-        let frozen_files = roles.turn.read(|turn| turn.has_frozen_files.then_some(Ailment::FrozenFiles));
+        let frozen_files =
+            roles.turn.read(|turn| turn.has_frozen_files.then_some(Ailment::FrozenFiles));
 
         let mut vitals = roles.own_vitals();
         vitals.counters = counters.clone();
@@ -94,7 +100,9 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
         vitals.ailments.extend(unsaved.map(Ailment::UnsavedView));
         vitals.ailments.extend(differing.map(Ailment::ReplicasDiffer));
         vitals.ailments.extend(nearly_full(&space).chain(too_little_memory.clone()));
-        vitals.ailments.extend([small_buffers.clone(), few_open_files, frozen_files].into_iter().flatten());
+        vitals
+            .ailments
+            .extend([small_buffers.clone(), few_open_files, frozen_files].into_iter().flatten());
     }
 }
 

@@ -118,7 +118,7 @@ impl Operator {
             }
             site.env.sleep(Duration::from_secs(1)).await;
             if site.env.now() >= deadline {
-                bail!(plan.impossible.or(plan.waits).unwrap_or_default());
+                bail!(plan.impossible.map(|why| why.message).or(plan.waits).unwrap_or_default());
             }
         }
     }

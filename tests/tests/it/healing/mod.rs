@@ -186,7 +186,7 @@ impl Site {
     async fn impossible(&self, change: Change) -> Result<String> {
         let Plan { impossible, .. } =
             self.log.change(&change, None, self.env.now() + PATIENCE).await?.plan;
-        impossible.context("the change is possible")
+        Ok(impossible.context("the change is possible")?.message)
     }
 }
 

@@ -35,8 +35,13 @@ fn free_disk(cluster: &Cluster, host: &str) {
 
 /// Why a node's log role is out of service.
 async fn outage(cluster: &Cluster, client: &RemoteLog, host: &str) -> String {
-    let warning =
-        client.status(&name(host), cluster.deadline_in(5)).await.unwrap().warnings.remove(0);
+    let warning = client
+        .status(&name(host), cluster.deadline_in(5))
+        .await
+        .unwrap()
+        .warnings
+        .remove(0)
+        .message;
     assert!(warning.starts_with("the log role is out of service"), "{warning}");
     warning
 }
@@ -389,7 +394,8 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
             client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
         let warnings_after_a_scan = async |cluster: &Cluster| {
             cluster.env.sleep(ms(12_000)).await;
-            client.status(&node, cluster.deadline_in(5)).await.unwrap().warnings
+            let status = client.status(&node, cluster.deadline_in(5)).await.unwrap();
+            Vec::from_iter(status.warnings.into_iter().map(|warning| warning.message))
         };
         assert_eq!(warnings_after_a_scan(&cluster).await, [""; 0]);
 
@@ -427,7 +433,7 @@ fn a_scan_finds_what_only_the_disk_has_lost_of_the_last_segment() {
         let file = damage_first_entry(&cluster.machines["log-ie"].disk, SimDisk::decay);
         cluster.env.sleep(ms(25_000)).await;
         let status = client.status(&name("log-ie"), cluster.deadline_in(5)).await.unwrap();
-        let warning = status.warnings.concat();
+        let warning = String::from_iter(status.warnings.into_iter().map(|warning| warning.message));
         assert!(warning.starts_with(&format!("a scan has found damage in {file}: ")), "{warning}");
     });
 }

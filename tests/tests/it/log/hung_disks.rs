@@ -43,7 +43,7 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
             clients[0].status(&name("log-va"), cluster.deadline_in(2)).await.unwrap().warnings
         };
         let found = warnings().await;
-        assert!(found.iter().any(|warning| warning.contains("disk hangs")), "{found:?}");
+        assert!(found.iter().any(|warning| warning.message.contains("disk hangs")), "{found:?}");
 
         cluster.machines["log-va"].disk.hang_syncs(false);
         cluster.wait_until_led_by("log-va").await;

@@ -237,7 +237,9 @@ fn a_wrong_clock_is_reported_and_then_not_used() {
                 .await
                 .unwrap()
                 .warnings
-                .concat()
+                .into_iter()
+                .map(|warning| warning.message)
+                .collect::<String>()
         };
         assert_eq!(warnings().await, "");
 

@@ -229,7 +229,8 @@ fn a_node_that_lost_its_disk_is_replaced_under_load() {
             let old = cluster.info("log-or").unwrap().raft_id;
             cluster.kill("log-or", Loss::Unsynced);
             // No node responds under that name.
-            let refused = plan(&cluster, &operator, &replace("log-or")).await.impossible.unwrap();
+            let refused =
+                plan(&cluster, &operator, &replace("log-or")).await.impossible.unwrap().message;
             assert!(
                 refused.starts_with("log-or is not responding: start it, with an empty disk"),
                 "{refused}"
@@ -655,7 +656,7 @@ fn readers_leave_a_removed_member() {
         );
         let said = operator.status(&name("log-va-2"), cluster.deadline_in(5)).await.unwrap();
         assert!(
-            said.warnings[0].starts_with("no longer a member: run beam log add log-va-2"),
+            said.warnings[0].message.starts_with("no longer a member: run beam log add log-va-2"),
             "{said:?}"
         );
         // Added again, it serves again.

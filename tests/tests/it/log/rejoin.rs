@@ -244,7 +244,7 @@ fn a_node_that_the_leader_cannot_look_up_is_not_called_stopped() {
         write(&cluster, &operator).await;
         let plan =
             operator.change(&add("fr-1", "ie"), None, cluster.deadline_in(10)).await.unwrap().plan;
-        let why = plan.impossible.unwrap();
+        let why = plan.impossible.unwrap().message;
         assert!(
             why.starts_with("the leader has no address of fr-1") && why.contains("topology.toml"),
             "{why}"

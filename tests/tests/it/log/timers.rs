@@ -40,7 +40,7 @@ fn timers_of_a_slow_start_shrink_without_an_election() {
         for host in HOSTS {
             let quick = status(&mut cluster, host).await;
             assert_eq!((quick.lease_ms, quick.info.term), (300, slow.info.term), "{quick:?}");
-            assert_eq!(quick.warnings, [""; 0]);
+            assert_eq!(quick.warnings, []);
         }
     });
 }
@@ -93,12 +93,13 @@ fn timers_of_the_topology_stay_and_are_reported_if_they_do_not_fit() {
         let [warning] = &far.warnings[..] else { panic!("one warning is expected: {far:?}") };
         assert!(
             warning
+                .message
                 .starts_with("the heartbeat of 100ms is shorter than the round trip to log-ie (1"),
             "{warning}"
         );
         assert_eq!(
             status(&mut cluster, "log-va").await.warnings,
-            [""; 0],
+            [],
             "its own round trips are shorter"
         );
     });

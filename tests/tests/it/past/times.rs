@@ -212,8 +212,10 @@ fn one_wrong_clock_is_reported_and_does_not_move_the_time_of_the_log() {
                     for status in client.health().await?.log {
                         let direction =
                             if shift_ms > 0 { "its clock is ahead" } else { "its clock is behind" };
-                        let is_reported =
-                            status.warnings.iter().any(|warning| warning.starts_with(direction));
+                        let is_reported = status
+                            .warnings
+                            .iter()
+                            .any(|warning| warning.message.starts_with(direction));
                         ensure!(
                             is_reported == (status.info.node == node.name),
                             "{} is wrong: {status:?}",

@@ -33,7 +33,14 @@ impl Fault {
 
 async fn warnings(site: &Site, datacenter: &str) -> Result<String> {
     let node = name(&format!("log-{datacenter}"));
-    Ok(site.log.status(&node, site.env.now() + seconds(5)).await?.warnings.join("\n"))
+    Ok(site
+        .log
+        .status(&node, site.env.now() + seconds(5))
+        .await?
+        .warnings
+        .into_iter()
+        .map(|warning| warning.message)
+        .collect::<String>())
 }
 
 async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
@@ -55,8 +62,13 @@ async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
         slowest < seconds(1) && site.leader().await? == successor,
         "{fault:?}: leadership has moved again"
     );
-    let warnings =
-        in_va.status(&name("log-va"), site.env.now() + seconds(5)).await?.warnings.join("\n");
+    let warnings = in_va
+        .status(&name("log-va"), site.env.now() + seconds(5))
+        .await?
+        .warnings
+        .into_iter()
+        .map(|warning| warning.message)
+        .collect::<String>();
     let names_links = warnings.contains("stepped down")
         && ["log-ie", "log-or"].iter().all(|to| warnings.contains(to));
     // In that direction, the keepalives are no longer acknowledged either, so the others replace

@@ -76,7 +76,8 @@ fn no_new_log_begins_while_views_have_data() {
         for node in LOGS {
             let status = story.log.status(&name(node), story.env.now() + PATIENCE).await?;
             ensure!(status.info.epoch.is_none(), "{status:?}");
-            let says = |text: &str| status.warnings.iter().any(|warning| warning.contains(text));
+            let says =
+                |text: &str| status.warnings.iter().any(|warning| warning.message.contains(text));
             ensure!(says("view-or-2a") && says("beam log recover"), "{:?}", status.warnings);
         }
         story.recover_from_views().await.map(drop)

@@ -42,9 +42,7 @@ fn all_sources() -> Vec<(String, String)> {
     let directories = ["bench", "certs", "client", "node", "segments", "tests", "wire"];
     let files = directories.into_iter().flat_map(sources);
     files
-        .filter(|(name, _)| {
-            !name.contains("/target/") && !name.starts_with("tests/compat/0.3.0/")
-        })
+        .filter(|(name, _)| !name.contains("/target/") && !name.starts_with("tests/compat/0.3.0/"))
         .collect()
 }
 

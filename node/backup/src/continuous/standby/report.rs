@@ -53,9 +53,9 @@ impl StandbyLog {
             heartbeat_ms: 0,
             lease_ms: 0,
             round_trips: Vec::new(),
-            warnings: Vec::from_iter(
-                self.problem().map(|why| beam_wire::Complaint::plain(format!("this standby does not advance: {why}"))),
-            ),
+            warnings: Vec::from_iter(self.problem().map(|why| {
+                beam_wire::Complaint::plain(format!("this standby does not advance: {why}"))
+            })),
         }
     }
 

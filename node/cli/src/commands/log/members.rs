@@ -119,7 +119,7 @@ impl<'a> Report<'a> {
                 .map(|member| member.raft_id);
             let raft_ids: Vec<u64> = raft_ids.collect();
             match answer {
-                Err(error) => warnings.push(silent(node, &error.message)),
+                Err(error) => warnings.push(silent(node, &error.clone().into())),
                 Ok(status) if status.info.epoch.is_some_and(|epoch| Some(epoch) < info.epoch) => {
                     warnings.push(format!(
                         "{node} is superseded, since the log was recovered without it: beam log \

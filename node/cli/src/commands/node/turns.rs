@@ -83,7 +83,8 @@ impl Turns {
         }
 
         // The kubelet no longer updates the Secrets and ConfigMaps of a terminating pod.
-        if self.args.installed_as.is_some() || std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+        if self.args.installed_as.is_some() || std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+        {
             node.report_frozen_files();
         }
 

@@ -151,7 +151,7 @@ fn document(reports: &[NodeReport], warnings: &[String]) -> serde_json::Value {
         Err(error) => json!({
             "node": node.node.as_str(),
             "datacenter": node.datacenter.as_str(),
-            "error": error,
+            "error": error.message,
         }),
     });
     json!({ "version": 1, "nodes": nodes.collect::<Vec<_>>(), "warnings": warnings })

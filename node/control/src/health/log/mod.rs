@@ -147,7 +147,8 @@ impl<'a> Log<'a> {
         {
             return Standing::Superseded;
         }
-        let has_older_disk = self.details(node).is_some_and(|details| details.has(&Problem::OlderDisk));
+        let has_older_disk =
+            self.details(node).is_some_and(|details| details.has(&Problem::OlderDisk));
         // It may have restarted with an empty log between its two reports.
         let has_new_id =
             self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
@@ -258,9 +259,7 @@ impl<'a> Log<'a> {
     /// the better explanation.
     fn stalled_leader(&self) -> Option<(Name, String)> {
         self.quorum()?.spare()?;
-        let report_of = |node: &Name| {
-            self.details(node)?.warning(&Problem::StalledLeader)
-        };
+        let report_of = |node: &Name| self.details(node)?.warning(&Problem::StalledLeader);
         self.status
             .log
             .iter()

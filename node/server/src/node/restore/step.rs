@@ -5,7 +5,7 @@ use super::{PAUSE, may_pass};
 use crate::node::start::Start;
 use beam_backup::continuous::ContinuousError;
 use beam_backup::restore::Progress;
-use beam_control::health::Restoring;
+use beam_control::health::{Restoring, restore_progress};
 use beam_wire::Role;
 use beam_wire::env::Watched;
 use std::convert::Infallible;
@@ -90,7 +90,8 @@ impl RestoreStep {
     async fn print_progress(&self, start: &Start) -> Infallible {
         start.env.sleep(FIRST_REPORT_AFTER).await;
         loop {
-            tracing::info!(target: "beam::process", "{} is {}", start.node.name, self.state());
+            let progress = restore_progress(&self.state());
+            tracing::info!(target: "beam::process", "{} is {progress}", start.node.name);
             start.env.sleep(REPORT_EVERY).await;
         }
     }
