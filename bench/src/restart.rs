@@ -198,7 +198,7 @@ fn play(part: Part, log: &Path) -> Result<()> {
         }),
         Part::Leaders => LogTypes::run(async {
             let mut store = Appended::open(log, 1).await?.store;
-            let (first, last) = (store.log_id(0).await?, store.state().last);
+            let (first, last) = (store.log_id(0), store.state().last);
             let (first, last) = first.zip(last).context("the log is empty")?;
             ensure!(!store.get_key_log_ids(first..=last).await?.is_empty(), "no leader was found");
             say_done()

@@ -85,11 +85,34 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
     restarted.retain(|(node, _)| *node == VOTERS[0]);
     let (_, last) = &mut restarted[0];
     last.signal(Signal::TERM).unwrap();
-    last.wait_until("it waits", |output| {
-        output.contains("no quorum until log-2 or log-3 is ready")
-    })
-    .unwrap();
+    let reason = "no quorum: log-2 does not respond";
+    let other_order = "no quorum: log-3 does not respond";
+    let waits = |output: &str| output.contains(reason) || output.contains(other_order);
+    last.wait_until("it waits", waits).unwrap();
     last.stop().unwrap();
+}
+
+#[test]
+fn frozen_files_and_too_few_open_files_are_findings() {
+    let home = home();
+    let _running = [VOTERS[0], VIEWS[0]].map(|node| start(&home, node, &["--settle", "1h"]));
+    let arguments = ["node", "--name", VOTERS[1], "--data", VOTERS[1], "--stop-in-turn", "1h"];
+    let mut in_pod = home.command(&arguments);
+    let mut pod = Process::spawn(in_pod.env("KUBERNETES_SERVICE_HOST", "127.0.0.1")).unwrap();
+    let mut limited = std::process::Command::new("sh");
+    limited.current_dir(home.path()).args(["-c", r#"ulimit -n 200 && exec "$0" "$@""#, BEAM]);
+    let arguments = ["node", "--name", VOTERS[2], "--data", VOTERS[2]];
+    let _limited = Process::spawn(limited.args(arguments)).unwrap();
+    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]).unwrap();
+
+    // The first voter has not settled, so this one waits.
+    pod.signal(Signal::TERM).unwrap();
+    pod.wait_until("it waits", |output| output.contains("waits for its turn")).unwrap();
+    let status = || String::from_utf8(home.run(&["status"]).stdout).unwrap();
+    let has_both = |text: &String| {
+        text.contains("the pod of log-2 is terminating") && text.contains("its limit is 200")
+    };
+    eventually("the status has both findings").sees_blocking(status, has_both).unwrap();
 }
 
 #[test]

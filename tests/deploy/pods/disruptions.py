@@ -82,7 +82,7 @@ def check(kubelet: Kubelet, spares: tuple[str, ...] = ()) -> None:
     eventually(lambda: expect(set(needed) <= terminating(), f"the rollout has deleted only {terminating()}"))
     time.sleep(WATCHED_SECONDS)
     expect(all(before[pod].process.poll() is None for pod in needed), "a node has stopped out of turn")
-    expect("no quorum until ie-log-0 is ready" in before["or-log-0"].log.read_text(), "or-log-0 does not say why it waits")
+    expect("no quorum: ie-log-0 " in before["or-log-0"].log.read_text(), "or-log-0 does not say why it waits")
 
     metrics = ["python3", "-c", "import urllib.request as web; print(web.urlopen('http://127.0.0.1:7090/metrics').read())"]
     expect("beam_node_waits_for_turn{" in before["or-log-0"].execute(*metrics), "no metric says that or-log-0 waits")

@@ -315,7 +315,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 nothing_to_do: true,
                 waits: Some("log-or holds 12 of 300 entries".into()),
                 refused: Some("no majority without va".into()),
-                impossible: Some("the last voter".into()),
+                impossible: Some(beam_wire::Complaint::plain("the last voter")),
                 ..plan()
             };
             samples.add("refused", LogChangeReply { plan: other, done: None });

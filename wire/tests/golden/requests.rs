@@ -75,7 +75,10 @@ pub fn add(samples: &mut Samples) {
         },
     );
     let tail = LogTail { linearizable: true, forwarded: false };
-    request(samples, TailRequest { tail, options: TailOptions { trusts_clocks: true } });
+    request(
+        samples,
+        TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } },
+    );
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
     let solving = ViewEvaluate {
         body: body(),

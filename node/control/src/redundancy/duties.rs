@@ -39,8 +39,7 @@ impl Duties {
         self.voters.len() > 2
     }
 
-    /// Why the node must not stop yet, as a clause. `voters` are none if no quorum has confirmed a
-    /// goal.
+    /// Why the node must not stop yet, as a clause. `voters` are none if no log node responds.
     pub fn obstacle(
         &self,
         own: &Node,
@@ -49,7 +48,7 @@ impl Duties {
         staying: &Staying,
     ) -> Option<String> {
         if self.needs_quorum() {
-            let Some(voters) = voters else { return Some("the log has no quorum now".into()) };
+            let Some(voters) = voters else { return Some("no log node responds".into()) };
             let check = |voter: &Member| {
                 voters.check(voter)?;
                 if staying.contains_key(&voter.node) { Ok(()) } else { Err(Shortfall::Unsettled) }
@@ -92,7 +91,7 @@ mod tests {
     use crate::coverage::testing::name;
 
     fn example() -> Topology {
-        Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap()
+        Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap()
     }
 
     #[test]

@@ -199,7 +199,7 @@ fn rendered(Decision { plan, step }: Decision) -> String {
     let line =
         |text: &mut String, what: &str, text_of: &str| writeln!(text, "{what}: {text_of}").unwrap();
     if let Some(why) = &plan.impossible {
-        line(&mut text, "impossible", why);
+        line(&mut text, "impossible", &why.message);
         return text;
     }
     if let Some(why) = &plan.refused {

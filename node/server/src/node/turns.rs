@@ -135,11 +135,15 @@ impl Leaver<'_> {
         }
         let newest = goal.take(self.env, self.log).await.ok();
         let of_log = async {
-            let goal = if duties.needs_quorum() { newest? } else { return None };
-            Some(LogSurvey::take(self.env, self.log, Some(goal)).await)
+            match duties.needs_quorum() {
+                true => LogSurvey::take(self.env, self.log, newest).await,
+                false => LogSurvey::default(),
+            }
         };
         let (of_log, staying) = join(of_log, self.staying(&network, deputies, newest)).await;
-        duties.obstacle(own, &topology, of_log.as_ref().and_then(LogSurvey::voters), &staying)
+        let is_unconfirmed = duties.needs_quorum() && newest.is_none();
+        let obstacle = duties.obstacle(own, &topology, of_log.voters(), &staying);
+        obstacle.or(is_unconfirmed.then(|| "the log has no quorum now".into()))
     }
 
     /// The deputies that stay, each with the ranges of its views that count.

@@ -106,6 +106,7 @@ mod tests {
             raft_id: id,
             voter: true,
             matched: None,
+            lag: None,
         };
         LogInfoReply {
             node: name(id),

@@ -13,8 +13,6 @@ pub mod topology;
 use crate::site::Site;
 use anyhow::{Result, bail};
 use beam_client::Client;
-use beam_client_core::internal::BackupCalls;
-use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Health, diagnose, gather};
 use beam_control::repartition::Nodes;
 use beam_remote::log::RemoteLog;

@@ -17,7 +17,6 @@ use beam_backup::continuous::catalog::Catalog;
 use beam_backup::continuous::drill::{Drilled, drill, report};
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
 use beam_client::{BackupStatus, Client, Position, Version};
-use beam_client_core::internal::BackupCalls;
 use beam_control::health::{Health, diagnose, gather};
 use beam_remote::view::RemoteViews;
 use beam_server::local::checks;

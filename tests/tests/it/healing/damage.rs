@@ -77,7 +77,7 @@ async fn repeating(world: SimWorld) -> Result<()> {
     })
     .await?;
     site.env.sleep(seconds(30)).await;
-    assert_eq!((site.logs_aside()?, site.repairs().await?.len()), (5, 6));
+    assert_eq!((site.logs_aside()?, site.repairs().await?.len()), (1, 6));
 
     site.pause_repairs(None).await?;
     site.healthy().await.map(drop)

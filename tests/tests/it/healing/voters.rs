@@ -121,3 +121,24 @@ async fn pausing(world: SimWorld) -> Result<()> {
     assert!(site.repairs().await.is_err(), "an unknown record is not an empty one");
     Ok(())
 }
+
+#[test]
+fn a_spare_takes_over_although_the_leader_keeps_changing() {
+    with_large_stack(|| SimWorld::run(7, changing_leaders));
+}
+
+async fn changing_leaders(world: SimWorld) -> Result<()> {
+    let mut additions = Additions::default();
+    additions.log_spares.insert(name("spare"));
+    additions.log_spare_after = Some(seconds(SPARE_AFTER_SECONDS));
+    let topology = two_and_a_witness(&[]).node("spare", "ie", &[Role::Log]);
+    let mut site = Site::start_with(world, topology, additions).await?;
+
+    site.cluster.kill_node(&name("log-ie"), Loss::Unsynced).await;
+    for leader in ["log-or", "log-va"].repeat(3) {
+        site.change(Change::Lead { node: name(leader) }).await?;
+        site.env.sleep(seconds(SPARE_AFTER_SECONDS / 2)).await;
+    }
+    assert_eq!(site.members().await?, "log-ie? log-or log-va spare");
+    Ok(())
+}

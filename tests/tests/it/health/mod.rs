@@ -43,6 +43,14 @@ macro_rules! stories {
         fn has_a_story(finding: &Finding) {
             match &finding.cause {
                 $($cause => {})*
+                // Only real processes have these: see `node/tests/cli/` and `tests/deploy/`.
+                Cause::Ailing {
+                    ailment:
+                        Ailment::SmallBuffers { .. }
+                        | Ailment::FewOpenFiles { .. }
+                        | Ailment::FrozenFiles,
+                    ..
+                } => {}
             }
             match &finding.remedy {
                 $($remedy => {})*

@@ -3,8 +3,6 @@
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_client::Client;
-use beam_client_core::internal::BackupCalls;
-use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Finding, Health, diagnose, gather};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;

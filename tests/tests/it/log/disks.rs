@@ -438,10 +438,10 @@ fn a_scan_finds_what_only_the_disk_has_lost_of_the_last_segment() {
     });
 }
 
-/// A reader finds a corrupt segment, and the node stops. After one command on its host it becomes a
-/// voter again, with the same entries and a new Raft id, because its votes were lost with its data.
+/// A reader finds a corrupt segment, and the node goes on voting. After one command on its host it
+/// has the same entries and a new Raft id, because its votes were lost with its data.
 #[test]
-fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers() {
+fn a_node_with_a_corrupt_log_still_votes_and_is_rebuilt_from_its_peers() {
     SimWorld::run(65, |world| async move {
         let mut cluster = cluster_with_small_segments(&world);
         cluster.start_all().await;
@@ -460,8 +460,10 @@ fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers()
         let all = cluster.env.timeout(ms(20_000), cluster.read_all(&beside, last.next())).await;
         let all = all.expect("other nodes serve it");
         assert!(versions.iter().zip(0..).all(|(version, i)| all[&version.index] == large(i)));
-        let why = outage(&cluster, &client, "log-ie").await;
+        let status = client.status(&name("log-ie"), cluster.deadline_in(5)).await.unwrap();
+        let why = &status.warning(&beam_wire::Problem::DamagedSegment).unwrap().message;
         assert!(why.contains(&format!("{file}: ")) && why.contains("beam log rebuild"), "{why}");
+        assert!(status.info.leader.is_some(), "it is in service");
         cluster.kill("log-ie", Loss::Unsynced);
         let rebuilt = rebuild(&rotting, true).unwrap();
         assert_eq!(rebuilt.former.raft_id, Some(before));

@@ -47,7 +47,7 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
 
         cluster.machines["log-va"].disk.hang_syncs(false);
         cluster.wait_until_led_by("log-va").await;
-        assert_eq!(warnings().await, [""; 0]);
+        assert_eq!(warnings().await, []);
     });
 }
 

@@ -132,6 +132,7 @@ impl Source for Reports {
                     1,
                 );
             }
+            let status = status.map_err(beam_wire::Complaint::plain);
             metrics::of_nodes(&mut exposition, &[NodeStatus { node, datacenter, status }]);
             if let Some(audit) = &self.audit {
                 metrics::of_audit(&mut exposition, audit.lost_lines());

@@ -1,11 +1,10 @@
 //! The status and the metrics show a restore that is under way.
 
-use crate::continuous::{Site, single, small, story};
+use crate::continuous::{single, small, story};
 use anyhow::{Result, bail, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys, Objects, Page, RequestError, Sent};
 use beam_backup::continuous::catalog::Goal;
-use beam_client_core::internal::BackupCalls;
 use beam_control::health::{Cause, Finding, Health, Restoring, Severity};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
@@ -88,7 +87,8 @@ fn a_cluster_that_waits_for_its_bucket_says_only_that() {
         let states = states(&health)?;
         assert_eq!(states.len(), 5, "one log node and four views: {states:?}");
         ensure!(
-            states[0].to_string().starts_with("restoring its log; it waits: cannot list"),
+            beam_control::health::restore_progress(states[0])
+                .starts_with("restoring its log; it waits: cannot list"),
             "{states:?}"
         );
         Ok(())
