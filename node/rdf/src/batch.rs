@@ -144,6 +144,7 @@ impl Batches {
     ///
     /// # Errors
     /// If the file can't be read up to there.
+    #[allow(clippy::result_large_err, reason = "a file is skipped once")]
     pub fn skip_to(&mut self, facts: u64, hash: &str) -> Result<bool, BatchError> {
         while self.tally.taken < facts {
             let missing = usize::try_from(facts - self.tally.taken).unwrap_or(usize::MAX);

@@ -63,16 +63,16 @@ fn all_nodes_apply_a_revocation_within_a_minute() {
 fn nodes_with_old_certificates_are_found() {
     with_large_stack(|| {
         SimWorld::run_with_clock(23, 100, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| {
-                topology.verdicts.slots_log2 = 12;
-                topology.nodes.retain(|node| !node.has_role(Role::View));
-            })
-            .await?;
-            let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+            let home = cluster.topology.datacenters[0].clone();
             let client = cluster.clients(PATIENCE).await?.remove(&home).expect("it has a client");
             let topology = &cluster.topology;
             ensure!(gather(&client).await?.reports(topology).expiring.is_empty());
-            env.sleep(Duration::from_secs(23)).await;
+            let overdue = async || Ok(gather(&client).await?.reports(topology).expiring.len());
+            let limit = Duration::from_secs(30);
+            let waiting = beam_testbed::eventually("all are overdue").within(limit).every_ms(500);
+            waiting.sees(overdue, |overdue| *overdue == topology.nodes.len()).await?;
             let gathered = gather(&client).await?;
             let found = gathered.reports(topology).expiring;
             let are_all_due = found.len() == topology.nodes.len();

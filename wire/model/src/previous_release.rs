@@ -41,7 +41,7 @@ pub const NO_ROOM: &str = "insufficient storage";
 pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or ask its operator";
 /// The beginning of each warning of the shapes in a gateway's response to an upload.
 pub const OF_SHAPES: &str = "the shapes: ";
-/// It separates the sentence of [`Problem::Violation`] from its postcard in Base64.
+/// Separates the sentence of [`Problem::Violation`] from its postcard in Base64.
 const REPORT_MARK: &str = "\nreport: ";
 /// A part of every sentence of [`Problem::FailingLogDisk`].
 const DISK: &str = " disk ";

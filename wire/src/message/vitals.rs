@@ -125,7 +125,7 @@ pub enum Ailment {
     },
     /// The process has nearly as many open files as it may.
     FewOpenFiles {
-        /// Its open files and sockets.
+        /// The open files and sockets of the process.
         open: u64,
         /// The most that it may have.
         limit: u64,

@@ -7,6 +7,7 @@ use beam_wire::command::{AccessPath, Bulk, Command, FactRef, NewEpoch, Part, Pie
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::identity::{ClientRole, Identity, Role};
 use beam_wire::message::Kind;
+use beam_wire::message::log::{Lag, Member};
 use beam_wire::previous_release::Release;
 use beam_wire::problem::{AppendTimeout, Restoring};
 use beam_wire::*;
@@ -165,5 +166,16 @@ fn problems(samples: &mut Samples) {
         let full = CallError::never(Code::Storage, "full").with_problem(Problem::NoRoom);
         samples.add("typed", full);
         samples.add("typed-without-problem", call_error());
+        let lag = Lag { bytes: 300, age: std::time::Duration::from_millis(1500) };
+        samples.add("one", lag);
+        let member = Member {
+            node: name("log-va"),
+            datacenter: name("va"),
+            raft_id: 7,
+            voter: true,
+            matched: Some(LogIndex(9)),
+            lag: Some(lag),
+        };
+        samples.add("with-lag", member);
     });
 }

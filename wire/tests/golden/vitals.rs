@@ -41,6 +41,9 @@ pub fn add(samples: &mut Samples) {
         ("rebuilds", Ailment::Rebuilds(2)),
         ("replicas_differ", Ailment::ReplicasDiffer(vec![name("b")])),
         ("too_little_memory", Ailment::TooLittleMemory { needed_bytes: 2, limit_bytes: 1 }),
+        ("small_buffers", Ailment::SmallBuffers { granted_bytes: 1, wanted_bytes: 2 }),
+        ("few_open_files", Ailment::FewOpenFiles { open: 1, limit: 2 }),
+        ("frozen_files", Ailment::FrozenFiles),
     ];
     ailments.into_iter().for_each(|(label, ailment)| samples.add(label, ailment));
 

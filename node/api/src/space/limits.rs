@@ -200,7 +200,8 @@ mod tests {
         NodeSpaceReply { log: None, views: room(room_bytes), instances: vec![view] }
     }
 
-    /// The most bytes that are admitted if these nodes report, and the first three are voters, as far as they have a log.
+    /// The most bytes that are admitted if these nodes report, and the first three are voters, as
+    /// far as they have a log.
     fn admitted(replies: Vec<NodeSpaceReply>) -> Option<u64> {
         let report = |(number, reply)| {
             (

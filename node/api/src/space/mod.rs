@@ -3,8 +3,8 @@
 //! Replicas have the same data, so they fill together, and the drop that would free them must first
 //! pass all entries before it. So this node asks the log nodes and the views for their room, and
 //! admits an insert only if it fits on the last replica of each range, and on a quorum of the
-//! voters that [count](beam_control::redundancy). Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the
-//! disks cover what other api nodes admit meanwhile.
+//! voters that [count](beam_control::redundancy). Between two reports, a [`ledger`] counts what it
+//! has admitted itself. The reserves of the disks cover what other api nodes admit meanwhile.
 //!
 //! The same reports give the size of a database for its [`quota`], and the [`uncommitted`]
 //! transactions whose parts take room in the [`accounts`] of their owners.

@@ -130,7 +130,7 @@ pub enum Cause {
         node: Name,
         /// The entries that it lacks. With 0, the leader has no connection to it.
         entries: u64,
-        /// Their size and their age, if the leader reports them.
+        /// The size and the age of these entries, if the leader reports them.
         lag: Option<Lag>,
         /// Whether it receives entries at all.
         is_advancing: bool,
@@ -323,13 +323,7 @@ pub enum Remedy {
     RebuildDamagedLog {
         /// The node.
         node: Name,
-        /// The voter that must become the leader before that, because the log of the present one is
-        /// damaged.
-        new_leader: Option<Name>,
     },
-    /// Make this voter the leader: other nodes have to join, and cannot copy the damaged log of the
-    /// present leader.
-    TransferLeadership(Name),
     /// Run `beam log rebuild` on all nodes whose logs are damaged, and then `beam log recover`: the
     /// other voters cannot replace them.
     RebuildAndRecoverLog(Vec<Name>),

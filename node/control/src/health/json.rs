@@ -259,13 +259,8 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::RemoveVoters(nodes) => json!({ "kind": "remove_voters", "nodes": names(nodes) }),
         Remedy::ReplaceVoter(node) => json!({ "kind": "replace_voter", "node": node.as_str() }),
         Remedy::RebuildLog(node) => json!({ "kind": "rebuild_log", "node": node.as_str() }),
-        Remedy::RebuildDamagedLog { node, new_leader } => json!({
-            "kind": "rebuild_damaged_log",
-            "node": node.as_str(),
-            "new_leader": new_leader.as_ref().map(Name::as_str),
-        }),
-        Remedy::TransferLeadership(node) => {
-            json!({ "kind": "transfer_leadership", "node": node.as_str() })
+        Remedy::RebuildDamagedLog { node } => {
+            json!({ "kind": "rebuild_damaged_log", "node": node.as_str() })
         }
         Remedy::RebuildAndRecoverLog(nodes) => {
             json!({ "kind": "rebuild_and_recover_log", "nodes": names(nodes) })

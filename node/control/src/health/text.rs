@@ -397,24 +397,11 @@ impl fmt::Display for Remedy {
                  repairs are not paused, stop it, and before you start it again: beam log rebuild \
                  --data DIR"
             ),
-            Remedy::RebuildDamagedLog { node, new_leader } => {
-                if let Some(leader) = new_leader {
-                    writeln!(
-                        f,
-                        "first make a voter with a sound log the leader: beam log lead {leader}"
-                    )?;
-                }
+            Remedy::RebuildDamagedLog { node } => {
                 write!(
                     f,
                     "{node} rebuilds its log by itself unless repairs are paused; or stop it, run \
                      beam log rebuild --data DIR on its machine, and start it"
-                )
-            }
-            Remedy::TransferLeadership(leader) => {
-                write!(
-                    f,
-                    "make a voter with a sound log the leader, so that others can join: beam log \
-                     lead {leader}"
                 )
             }
             Remedy::RebuildAndRecoverLog(nodes) => write!(
@@ -572,12 +559,9 @@ impl Remedy {
                 )]
             }
             Remedy::ReplaceVoter(node) => vec![format!("beam log replace {node}")],
-            Remedy::RebuildLog(_) => vec![REBUILD_LOG.to_owned()],
-            Remedy::RebuildDamagedLog { new_leader, .. } => {
-                let transfer = new_leader.iter().map(|leader| format!("beam log lead {leader}"));
-                transfer.chain([REBUILD_LOG.to_owned()]).collect()
+            Remedy::RebuildLog(_) | Remedy::RebuildDamagedLog { .. } => {
+                vec![REBUILD_LOG.to_owned()]
             }
-            Remedy::TransferLeadership(leader) => vec![format!("beam log lead {leader}")],
             Remedy::RebuildAndRecoverLog(_) => {
                 vec![REBUILD_LOG.to_owned(), "beam log recover".to_owned()]
             }

@@ -9,8 +9,8 @@
 //!
 //! Rebuilds, spares, promotions, drains, moves of the leader, repartitionings, stops in turn, the
 //! refusal before full disks and the status all ask this module. `voters`, `views` and `duties` are
-//! pure. `survey` gets their fresh reports: it takes a version of the log as a goal, and watches the
-//! nodes until they have reached it. One look could not tell a busy node from a stuck one.
+//! pure. `survey` gets their fresh reports: it takes a version of the log as a goal, and watches
+//! the nodes until they have reached it. One look could not tell a busy node from a stuck one.
 
 mod duties;
 mod survey;

@@ -36,8 +36,11 @@ pub fn view_pace(
 
 /// Whether a view with this pace counts as a replica now.
 pub fn view_counts(view: &ViewStatusReply, pace: Option<Pace>) -> bool {
-    let follows = matches!(pace, None | Some(Pace::Behind { .. }));
-    view.state == ViewState::Serving && (follows || is_planted(Bug::StalledViewCounts))
+    let serves = view.state == ViewState::Serving;
+    if is_planted(Bug::StalledViewCounts) {
+        return serves;
+    }
+    serves && matches!(pace, None | Some(Pace::Behind { .. }))
 }
 
 /// What a view has applied, in the order of versions.

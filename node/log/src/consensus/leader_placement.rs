@@ -1,7 +1,7 @@
 //! Leader placement: the leader is in the datacenter that the topology prefers while that is
 //! healthy, and never in a drained one, in a witness, or on a full or damaged disk, while another
-//! voter can lead. If the topology prefers none, the place where it [serves best](super::demand) counts as
-//! preferred.
+//! voter can lead. If the topology prefers none, the place where it [serves best](super::demand)
+//! counts as preferred.
 //!
 //! The voter of a witness stands for election like any other, and then hands over: it may be the
 //! only one that has the last entries of a leader that was lost.

@@ -34,11 +34,12 @@ pub async fn permit_rebuild(
     service: Service<'_>,
     finding: &str,
 ) -> Result<(), String> {
+    // An announcement that is bound to fail would only keep others from leaving.
+    check_others(env, log, me, service, Goal::Newest).await?;
+    // That check may have waited for a quorum, so a pause is looked for only now.
     let reason = format!("its log is damaged: {finding}");
     let record = log.permit_repair(me, Action::RebuildLog, &reason).await;
     let record = record.map_err(|withheld| withheld.to_string())?;
-    // An announcement that is bound to fail would only keep others from leaving.
-    check_others(env, log, me, service, Goal::Newest).await?;
 
     let announce = |is_leaving| {
         if let Service::InService(flag) = service {

@@ -6,6 +6,7 @@ use crate::storage::files::journal::JOURNAL;
 use crate::storage::files::metadata::METADATA;
 use crate::storage::verify::verify;
 use beam_disk::sim::{SimDisk, SimDiskOptions};
+use openraft::storage::RaftLogReader;
 
 const ENTRIES: u64 = 14;
 
@@ -127,15 +128,21 @@ fn damage_entry(disk: &SimDisk, index: u64) -> String {
     damaged.expect("it is on the disk")
 }
 
-/// Prevents a node from serving a damaged disk.
+/// Prevents damage that costs a vote although only others need the entry, and a node that goes on
+/// without an entry that it must apply.
 #[test]
-fn damage_that_a_reader_finds_ends_the_writer() {
+fn committed_damage_ends_the_writer_only_if_the_node_needs_the_entry() {
     run(async {
         let disk = log(true, 0).await;
         let name = damage_entry(&disk, 4);
         let node = Env::current().child("node");
-        let store = LogStore::open(&node, Arc::new(disk), options()).await.unwrap();
+        let mut store = LogStore::open(&node, Arc::new(disk), options()).await.unwrap();
         assert!(store.read(4, 4, 1000).await.unwrap_err().to_string().contains("entry 4"));
+        assert!(store.damage().unwrap().finding.starts_with(&name));
+        assert!(store.limited_get_log_entries(4, 5).await.unwrap().is_empty());
+        store.save().await.unwrap();
+
+        assert!(store.try_get_log_entries(4..5).await.is_err());
         let ended = node.tasks().ended().await;
         assert_eq!(ended.name, "log.writer");
         assert!(ended.why.contains(&name) && ended.why.contains("entry 4"), "{}", ended.why);

@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 /// together take fewer.
 const SPARE_FILES: u64 = 256;
 
-/// Whether the kernel has cut the UDP buffers of a node that listens at this address. On loopback, a
-/// lost packet is sent again within a millisecond, so that is no ailment.
+/// Whether the kernel has cut the UDP buffers of a node that listens at this address. On loopback,
+/// a lost packet is sent again within a millisecond, so that is no ailment.
 pub(super) fn small_buffers(listen: SocketAddr) -> Option<Ailment> {
     let granted = granted_buffer_bytes()
         .inspect_err(|error| tracing::warn!("the size of the UDP buffers is unknown: {error}"))

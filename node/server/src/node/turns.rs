@@ -180,7 +180,8 @@ impl Leaver<'_> {
     }
 
     /// What the views of this node have applied, once they have had the time to reach the newest
-    /// version. A replica that gets as far is as good as they are, also while the log has no quorum.
+    /// version. A replica that gets as far is as good as they are, also while the log has no
+    /// quorum.
     async fn own_version(&self, view: &ViewRole, newest: Option<Version>) -> Option<Version> {
         let deadline = self.env.now() + PATIENCE;
         loop {

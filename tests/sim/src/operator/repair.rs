@@ -197,15 +197,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         }
         Remedy::CheckVoter(node) | Remedy::CheckLogConnection(node) => machine(node)?.stop(),
         Remedy::RebuildLog(node) => rebuild_log(site, &machine(node)?).await?,
-        Remedy::RebuildDamagedLog { node, new_leader } => {
-            if let Some(leader) = new_leader {
-                operator.change(site, Change::Lead { node: leader.clone() }).await?;
-            }
-            rebuild_damaged_log(site, &machine(node)?).await;
-        }
-        Remedy::TransferLeadership(node) => {
-            operator.change(site, Change::Lead { node: node.clone() }).await?
-        }
+        Remedy::RebuildDamagedLog { node } => rebuild_damaged_log(site, &machine(node)?).await,
         // The status asks for the recovery when the nodes have started.
         Remedy::RebuildAndRecoverLog(nodes) => {
             for node in nodes {

@@ -191,7 +191,8 @@ fn an_idle_standby_asks_rarely_and_notices_a_silent_writer() {
         ] {
             site.become_standby(objects.clone(), limit).await?;
             site.has(if limit == Limit::Until(Goal::Latest) { 3 } else { 2 }).await?;
-            ensure!(site.health().await?.findings.is_empty(), "{limit:?}");
+            let findings = site.health().await?.findings;
+            ensure!(findings.is_empty(), "{limit:?}: {findings:?}");
 
             let earlier = site.store.requests();
             site.env.sleep(seconds(60)).await;

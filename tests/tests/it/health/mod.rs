@@ -99,16 +99,16 @@ stories! {
     a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
     the_log_of_a_follower_rots:
-        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: None, .. }),
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     the_logs_of_two_followers_rot:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     the_log_of_the_leader_rots:
-        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     a_log_rots_while_a_voter_is_down:
         Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
     a_log_rots_while_another_disk_is_full: Cause::LogDiskFull { .. } => Some(Remedy::FreeDisk(_)),
     the_log_of_the_leader_rots_while_a_voter_is_empty:
-        Cause::LogNodeWarning { .. } => Some(Remedy::TransferLeadership(_)),
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     the_only_log_rots: Cause::LogNodeWarning { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
     the_only_log_is_out_of_service: Cause::NoLeader { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
     a_voter_does_not_advance: Cause::VoterLagging { .. } => Some(Remedy::CheckVoter(_)),

@@ -133,15 +133,7 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
                 rebuild_log(site, node).await?;
             }
         }
-        Remedy::RebuildDamagedLog { node, new_leader } => {
-            if let Some(leader) = new_leader {
-                site.change(Change::Lead { node: leader.clone() }, false).await?;
-            }
-            rebuild_log(site, node).await?;
-        }
-        Remedy::TransferLeadership(node) => {
-            site.change(Change::Lead { node: node.clone() }, false).await?
-        }
+        Remedy::RebuildDamagedLog { node } => rebuild_log(site, node).await?,
         Remedy::RepairLogDisk(node) => {
             site.cluster.disk(node).context("its disk")?.fail_syncs(false)
         }

@@ -395,7 +395,10 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
         let warnings_after_a_scan = async |cluster: &Cluster| {
             cluster.env.sleep(ms(12_000)).await;
             let status = client.status(&node, cluster.deadline_in(5)).await.unwrap();
-            Vec::from_iter(status.warnings.into_iter().map(|warning| warning.message))
+            // This cluster restarts no node that asks for it.
+            let warnings = status.warnings.into_iter();
+            let of_disk = warnings.filter(|warning| !warning.is(&beam_wire::Problem::Leaving));
+            Vec::from_iter(of_disk.map(|warning| warning.message))
         };
         assert_eq!(warnings_after_a_scan(&cluster).await, [""; 0]);
 

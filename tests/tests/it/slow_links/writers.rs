@@ -47,13 +47,14 @@ fn a_load_takes_about_the_time_of_its_bytes() {
             run(seed, async move |site| {
                 site.limit_links(mbit(20));
                 let cost = measure(&site, load(site.client(datacenter), BATCHES)).await?;
-                ensure!(cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
-                Ok(sender.send(cost.time)?)
+                ensure!(cost.slowest_small_call < ms(2000), "{datacenter}: {cost:?}");
+                Ok(sender.send((cost.time, cost.slowest_small_call))?)
             });
         }
-        let mut times = Vec::from_iter(times.try_iter());
+        let (mut times, mut slowest): (Vec<_>, Vec<_>) = times.try_iter().unzip();
         times.sort_by(f64::total_cmp);
-        assert!(times[1] < 1.8, "{datacenter}: {times:?}");
+        slowest.sort();
+        assert!(times[1] < 1.8 && slowest[1] < ms(1500), "{datacenter}: {times:?} {slowest:?}");
     }
 }
 

@@ -56,7 +56,7 @@ pub struct Member {
 /// The committed entries that a member lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lag {
-    /// Their size, which is estimated for older entries.
+    /// The size of these entries, which is estimated for older entries.
     pub bytes: u64,
     /// The time since the oldest of them was committed.
     pub age: Duration,

@@ -1,7 +1,7 @@
 //! What to do about a log node whose log is damaged.
 //!
-//! A restart cures no damage. And a node that joins the log copies it from the leader, so it gets no
-//! further than the damage of a leader.
+//! A restart cures no damage. And a node that joins the log copies it from the leader, so it gets
+//! no further than the damage of a leader.
 
 use super::{Log, Standing};
 use crate::health::finding::Remedy;
@@ -36,22 +36,24 @@ impl Log<'_> {
         let mut damaged: Vec<&Name> = self.names().filter(|node| self.is_damaged(node)).collect();
         // Stopping a node that no longer votes costs nothing.
         damaged.sort_by_key(|node| self.votes(node));
-        let source = self.names().find(|node| self.votes(node) && !self.is_damaged(node));
-        if let Some(source) = source
-            && let Some(first) = damaged.iter().find(|node| self.has_quorum_without(node))
+        let has_source = self.names().any(|node| self.votes(node) && !self.is_damaged(node));
+        if has_source && let Some(first) = damaged.iter().find(|node| self.has_quorum_without(node))
         {
-            let new_leader = self.has_damaged_leader().then(|| source.clone());
-            return (*first == node)
-                .then(|| Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
+            return (*first == node).then(|| Remedy::RebuildDamagedLog { node: node.clone() });
         }
-        if let Some(source) = source
-            && self.has_damaged_leader()
-            && self.names().any(|node| self.could_join(node))
+        // The leader hands over to that source by itself, and then the others can join.
+        if has_source && self.has_damaged_leader() && self.names().any(|node| self.could_join(node))
         {
-            return self.is_leader(node).then(|| Remedy::TransferLeadership(source.clone()));
+            return None;
         }
         let is_last_resort = !self.names().any(|node| self.may_add_a_vote(node));
         is_last_resort.then(|| Remedy::RebuildAndRecoverLog(damaged.into_iter().cloned().collect()))
+    }
+
+    /// The remedy for a log without a quorum. A recovery cannot continue from a damaged log.
+    pub(super) fn recovery(&self) -> Remedy {
+        let mut damaged = self.names().filter(|node| self.is_damaged(node));
+        damaged.find_map(|node| self.remedy_for_damage(node)).unwrap_or(Remedy::RecoverLog)
     }
 
     fn names(&self) -> impl Iterator<Item = &Name> {

@@ -202,9 +202,11 @@ impl<'a> Log<'a> {
 
     /// Whether a node is a voter that is in step, and can store another entry.
     fn votes(&self, node: &Name) -> bool {
-        let counts = is_planted(Bug::OlderDiskUnnoticed)
-            || self.rule.is_some_and(|voters| voters.counts(node));
-        counts && self.standing(node) == Standing::Voter && self.disk_fault(node).is_none()
+        let is_voter = self.standing(node) == Standing::Voter && self.disk_fault(node).is_none();
+        if is_planted(Bug::OlderDiskUnnoticed) {
+            return is_voter;
+        }
+        is_voter && self.rule.is_some_and(|voters| voters.counts(node))
     }
 
     pub fn findings(&self) -> Vec<Finding> {
@@ -245,7 +247,7 @@ impl<'a> Log<'a> {
             None if !faulty.is_empty() => {
                 faulty.iter().find_map(|node| self.remedy_for_disk_fault(node))
             }
-            None if had_log => Some(Remedy::RecoverLog),
+            None if had_log => Some(self.recovery()),
             _ => Some(Remedy::AwaitElection),
         };
         Some(Finding {

@@ -1,4 +1,5 @@
-//! When entries were committed, and how large they are, so that a lag is known in bytes and seconds.
+//! When entries were committed, and how large they are, so that a lag is known in bytes and
+//! seconds.
 
 use beam_wire::message::log::Lag;
 use std::collections::VecDeque;

@@ -50,8 +50,8 @@ impl RaftLogReader<LogTypes> for LogStore {
 
     /// As many entries as fit into a replication request.
     ///
-    /// Any error would end openraft. At [damage](super::damage) this returns no entries instead, for
-    /// which openraft sends a heartbeat. The member gets them from the next leader.
+    /// Any error would end openraft. At [damage](super::damage) this returns no entries instead,
+    /// for which openraft sends a heartbeat. The member gets them from the next leader.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let Some((from, to)) = first_and_last(&(start..end)) else { return Ok(Vec::new()) };
         match self.entries(from, to, REQUEST_BYTES).await {
