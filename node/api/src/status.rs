@@ -54,9 +54,10 @@ impl Status {
         let Exchanged { mut repairs, answers, shortfall } =
             self.log.exchange_repairs(Repairs::default()).await;
         // A standby and the log nodes of an earlier release keep no record.
-        if let Some(error) =
-            shortfall.filter(|error| answers == 0 && error.code != Code::UnknownKind)
-        {
+        let keeps_none = |error: &CallError| {
+            error.code == Code::UnknownKind || error.is(&beam_wire::Problem::Standby)
+        };
+        if let Some(error) = shortfall.filter(|error| answers == 0 && !keeps_none(error)) {
             return Err(CallError::elsewhere(
                 Code::Unavailable,
                 format!("no log node responds: {}", error.message),
