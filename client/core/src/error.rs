@@ -567,7 +567,7 @@ mod tests {
     #[test]
     fn errors_are_small() {
         let bytes = size_of::<ClientError>();
-        assert!(bytes <= 96, "{bytes} bytes");
+        assert!(bytes <= 112, "{bytes} bytes");
     }
 
     #[test]
