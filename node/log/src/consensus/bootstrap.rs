@@ -369,6 +369,8 @@ impl Bootstrapper {
                 Ok(entries) => entries,
                 // Truncated since the check.
                 Err(_) if self.store.state().purged.is_some() => return Ok(true),
+                // The damaged entries may be the data, and a log must never get a second beginning.
+                Err(_) if self.store.damage().is_some() => return Ok(true),
                 Err(e) => return Err(e.to_string()),
             };
             let Some((last, _)) = entries.last() else { break };
