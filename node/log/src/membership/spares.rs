@@ -6,7 +6,7 @@
 //! drained. Otherwise it says nothing about that one machine: after an outage of the whole
 //! datacenter, the spare may merely have started first.
 //!
-//! Followers count it, too, by what their leader reports. So a new leader does not begin anew.
+//! Followers count it, too, by what their leader reports. So a new leader continues the count.
 
 use super::change::Changes;
 use super::members::{self, FormerVoters};
