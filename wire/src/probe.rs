@@ -89,6 +89,10 @@ listed! {
         RemovedBeforeSync,
         /// A resumed download keeps the blocks that it finds in the page cache.
         DownloadTrustsCache,
+        /// The scan of a view reads the page cache, and not the disk.
+        ScanReadsCache,
+        /// A load takes its transactions to be kept as long as the epoch is the same.
+        LoadTrustsEpoch,
         /// A copy lacks the facts of its last entry.
         CopyOffByOne,
         /// A fact is still found at the version that has deleted it.

@@ -208,6 +208,9 @@ impl Batch<'_> {
     /// Makes all writes readable at once. A crash loses them until [`Store::persist`] has returned.
     pub fn commit(mut self) -> Result<()> {
         let store = self.store;
+        if self.progress.is_some() {
+            store.files.remove_strays()?;
+        }
         self.others.insert(self.database, self.writes);
         let mut all =
             Vec::from_iter(self.others.into_iter().filter(|(_, writes)| !writes.is_empty()));

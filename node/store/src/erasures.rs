@@ -27,6 +27,9 @@ impl Store {
 
     /// Notes that the files with the data of an erasure are removed.
     pub fn finish_erasure(&self, index: LogIndex) -> Result<()> {
+        // A crash may have left some of them.
+        self.files.remove_strays()?;
+        self.files.disk.sync_dir()?;
         match self.files.disk.remove(&format!("{index}{SUFFIX}")) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             _ => lock(&self.erasures).remove(&index),

@@ -82,6 +82,8 @@ pub(super) struct Files {
     next: AtomicU64,
     /// All that are open.
     open: Mutex<Vec<Arc<StoredFile>>>,
+    /// See [`Files::note_strays`].
+    strays: Mutex<Vec<String>>,
 }
 
 /// A file in the manifest.
@@ -108,6 +110,7 @@ impl Files {
             block_bytes,
             next: AtomicU64::new(last.unwrap_or(0) + 1),
             open: Mutex::default(),
+            strays: Mutex::default(),
         })
     }
 
@@ -182,17 +185,28 @@ impl Files {
         Ok(self.disk.list()?.iter().any(|name| number_of(name).is_some()))
     }
 
-    /// Removes the files that a crash has left. No file may be written meanwhile.
-    pub fn remove_unknown(&self) -> io::Result<()> {
+    /// Notes the files that are not open. No file may be written meanwhile.
+    ///
+    /// A crash leaves such files. But so does a manifest that is older than its segments, and then
+    /// they may have the last copy of some facts. So they stay until the view has got its next
+    /// entry, which shows that the log still has all that they hold.
+    pub fn note_strays(&self) -> io::Result<()> {
         let open = lock(&self.open);
-        let is_unknown = |name: &String| {
+        let is_stray = |name: &String| {
             number_of(name).is_some() && open.iter().all(|file| file.record.name != *name)
         };
-        self.disk
-            .list()?
-            .into_iter()
-            .filter(is_unknown)
-            .try_for_each(|name| self.disk.remove(&name))
+        *lock(&self.strays) = self.disk.list()?.into_iter().filter(is_stray).collect();
+        Ok(())
+    }
+
+    /// Removes the files of [`Files::note_strays`].
+    pub fn remove_strays(&self) -> io::Result<()> {
+        let mut strays = lock(&self.strays);
+        while let Some(name) = strays.last() {
+            self.disk.remove(name)?;
+            strays.pop();
+        }
+        Ok(())
     }
 
     /// All that are open.
@@ -243,6 +257,9 @@ impl StoredFile {
     /// As [`StoredFile::block`], but from the disk. A file that is not synced yet need not be
     /// there, and the log still has its content.
     pub fn block_on_disk(&self, number: usize) -> Result<Vec<u8>, StorageError> {
+        if is_planted(Bug::ScanReadsCache) {
+            return self.block(number);
+        }
         let is_synced = self.is_synced.load(Ordering::Relaxed);
         self.checked_block(number, if is_synced { Source::Disk } else { Source::Cache })
     }

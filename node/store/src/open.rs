@@ -73,7 +73,7 @@ impl Store {
         Ok(store)
     }
 
-    /// Opens the durable state, and removes the files that it does not name.
+    /// Opens the durable state, and notes the files that it does not name.
     fn load(&self, standing: Standing) -> Result<(), StorageError> {
         // A killed process may have replaced the manifest without a sync.
         self.files.disk.sync_dir()?;
@@ -83,23 +83,23 @@ impl Store {
             Standing::Unidentified if is_planted(Bug::AbsenceTakenForDiscard) => None,
             Standing::Unidentified if self.has_data()? => {
                 return Err(StorageError::Damaged(format!(
-                    "{IDENTITY} is missing. Put it back: {COPY} has the same text"
+                    "{IDENTITY} is missing. Put it back, or copy {COPY} to it if that file is there"
                 )));
             }
             Standing::Unidentified => None,
         };
+        self.files.note_strays()?;
         let state = match found {
             Some(state) => state,
             None => {
                 // The disk may be full of the discarded files.
-                self.files.remove_unknown()?;
+                self.files.remove_strays()?;
                 manifest::write(&self.files, &Whole::default()).map(|_| Whole::default())?
             }
         };
         if !state.has_released() {
             remove_if_present(&self.directory.join(ENGINE))?;
         }
-        self.files.remove_unknown()?;
         self.load_erasures()?;
         self.set_saved(state)
     }

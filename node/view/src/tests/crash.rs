@@ -203,7 +203,7 @@ async fn a_download_writes_again_what_a_failed_sync_has_lost() {
 }
 
 #[tokio::test]
-async fn a_download_that_cannot_be_read_begins_anew() {
+async fn a_download_that_cannot_be_read_begins_again() {
     let story = Story::new(1);
     let (store, mut applier) = story.open().unwrap();
     story.follow(&store, &mut applier).unwrap();
@@ -215,6 +215,7 @@ async fn a_download_that_cannot_be_read_begins_anew() {
 
     story.disk.fail_reads(1);
     assert_eq!(download.missing().unwrap(), all);
+    assert_eq!(download.missing().unwrap(), all, "the block is gone");
 }
 
 /// A bit flips in a file before each merge. The damage is reported, or goes away with the file.
@@ -291,4 +292,24 @@ async fn erasing_a_piece_of_the_checkpoint_fails_on_a_full_disk_instead_of_leavi
     story.disk.set_capacity(None);
     store.drop_unused_pieces().unwrap();
     assert!(!has_secret());
+}
+
+/// The newer segments may be the last copy of their facts, if the log is truncated.
+#[tokio::test]
+async fn an_older_manifest_costs_no_file_until_the_log_has_the_next_entry() {
+    let story = Story::new(1);
+    let (store, mut applier) = story.open().unwrap();
+    let older = story.disk.bytes("manifest").unwrap();
+    applier.apply(&run(&story.model.entries, applier.next(), RUNS[0])).unwrap();
+    store.persist().unwrap();
+    drop((store, applier));
+    let newer_files = story.files();
+    assert!(!newer_files.is_empty());
+
+    story.disk.create("manifest").unwrap().write(0, &older).unwrap();
+    let (_store, mut applier) = story.open().unwrap();
+    assert_eq!(story.files(), newer_files);
+
+    applier.apply(&run(&story.model.entries, applier.next(), RUNS[0])).unwrap();
+    assert!(story.files().iter().all(|file| !newer_files.contains(file)));
 }
