@@ -5,12 +5,12 @@
 //! that was left behind deletes anything.
 
 use super::error::OpenError;
-use super::identity::COPY;
+use super::identity::{COPY, Identity};
 use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory, remove_if_present};
 use super::options::Disks;
 use super::store::Store;
 use beam_wire::env::files::{self, Writers};
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
@@ -36,7 +36,7 @@ impl Store {
             super::damaged::remove_damaged(directory)?;
             remove_if_present(&directory.join(ENGINE))?;
             disks.remove(&directory.join(SEGMENTS))?;
-            File::open(directory)?.sync_all()?;
+            files::sync_directory(directory)?;
             if whole { fs::remove_dir_all(directory) } else { remove_order(directory) }
         };
         remove().map_err(|why| OpenError::Io { directory: directory.into(), why })
@@ -50,9 +50,18 @@ pub(super) fn order_text() -> String {
 }
 
 fn write_order(directory: &Path) -> io::Result<()> {
-    // On a full disk, the order takes the block that this frees.
-    remove_durably(directory, COPY)?;
-    files::replace(&directory.join(ORDER), order_text().as_bytes(), files::ORDINARY, Writers::One)?;
+    if !Identity::read(directory)?.has_order {
+        // On a full disk, the order takes the block that this frees.
+        remove_durably(directory, COPY)?;
+        files::replace(
+            &directory.join(ORDER),
+            order_text().as_bytes(),
+            files::ORDINARY,
+            Writers::One,
+        )?;
+    }
+    // A process that was killed may have renamed the order without a sync.
+    files::sync_directory(directory)?;
     remove_durably(directory, IDENTITY)
 }
 
@@ -63,7 +72,7 @@ pub(super) fn remove_order(directory: &Path) -> io::Result<()> {
 
 fn remove_durably(directory: &Path, name: &str) -> io::Result<()> {
     match fs::remove_file(directory.join(name)) {
-        Ok(()) => File::open(directory)?.sync_all(),
+        Ok(()) => files::sync_directory(directory),
         Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(why) => Err(why),
     }

@@ -17,7 +17,7 @@ pub struct Identity {
     text: Option<String>,
     copy: Option<String>,
     /// Whether there is an intact [order to delete](super::discard) the data.
-    has_order: bool,
+    pub(super) has_order: bool,
 }
 
 /// Whether the data of a directory counts.
