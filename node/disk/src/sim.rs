@@ -69,6 +69,7 @@ impl SimDisk {
             unwritten: BTreeSet::new(),
             hangs_after: None,
             failing_reads: 0,
+            unreadable: BTreeSet::new(),
             capacity: None,
             total_bytes: u64::MAX,
             opens_fail: false,
@@ -144,6 +145,14 @@ impl SimDisk {
     /// Makes this many reads fail from now on.
     pub fn fail_reads(&self, count: u64) {
         self.lock().failing_reads = count;
+    }
+
+    /// Makes each read of a file fail from now on, as bad sectors do.
+    pub fn lose_sectors(&self, name: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        let file = state.find(name)?;
+        state.unreadable.insert(file);
+        Ok(())
     }
 
     /// Limits the size of all files together; None for no limit.

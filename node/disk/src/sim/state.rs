@@ -48,6 +48,8 @@ pub struct State {
     pub hangs_after: Option<u64>,
     /// This many reads fail.
     pub failing_reads: u64,
+    /// The files that can no longer be read.
+    pub unreadable: BTreeSet<u64>,
     pub capacity: Option<u64>,
     /// The size that the disk reports.
     pub total_bytes: u64,
@@ -229,6 +231,9 @@ impl State {
         if let Some(rest) = self.failing_reads.checked_sub(1) {
             self.failing_reads = rest;
             return Err(io::Error::other("this disk's reads fail"));
+        }
+        if self.unreadable.contains(&file) {
+            return Err(rustix::io::Errno::IO.into());
         }
         let at = offset as usize;
         let found = self.files[&file].live.get(at..at + out.len());

@@ -3,6 +3,7 @@
 use beam_disk::DiskSpace;
 use beam_wire::ids::Name;
 use beam_wire::previous_release::DAMAGED_LOG;
+use rustix::io::Errno;
 use std::io;
 
 /// The remedy for damaged files.
@@ -86,6 +87,16 @@ impl StoreError {
     /// Whether the files are not what was written, so that only a rebuild helps.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Corrupt { .. } | Self::NoMetadata { .. })
+    }
+
+    /// Whether a read has met damage, or a sector that the disk cannot read.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        match self {
+            Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {
+                Errno::from_io_error(e) == Some(Errno::IO)
+            }
+            _ => self.is_damage(),
+        }
     }
 
     /// Whether the disk is full or has failed, and not the node's setup or the contents of its

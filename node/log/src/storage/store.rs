@@ -31,6 +31,7 @@ use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
 use beam_wire::message::log::Lag;
 use beam_wire::probe::{Bug, is_planted};
 use commit_times::CommitTimes;
+use damage::Unreadable;
 use entry_cache::EntryCache;
 use memberships::Memberships;
 use openraft::storage::RaftLogStorage;
@@ -93,7 +94,7 @@ impl LogStore {
         let cache_bytes = options.cache_bytes;
         let opened_disk = disk.clone();
         let opened = env.blocking(move || open(opened_disk, &options, new)).await?;
-        let OpenedLog { queue, metadata, last, leaders, journaled } = opened;
+        let OpenedLog { queue, metadata, last, leaders, journaled, damage } = opened;
         disk.settled().await?;
         let last = last.or(metadata.purged);
         let next =
@@ -151,6 +152,9 @@ impl LogStore {
             .own("log.writer", writer::write(env.clone(), queue, received, shared.clone()))
             .detach();
         let mut store = Self { shared, requests };
+        if let Some((index, fault)) = damage {
+            store.note_damage(index, fault.finding());
+        }
         // A crash has interrupted the installation of a snapshot. The old entries may never have
         // been committed.
         if let Some(snapshot) =
@@ -393,11 +397,11 @@ impl LogStore {
     ) -> io::Result<Vec<Entry>> {
         let is_committed = self.state().committed.is_some_and(|id| from <= id.index);
         let on_failure = |error: StoreError| {
-            if error.is_damage() && is_committed && !is_planted(Bug::OldDamageEndsLog) {
-                self.note_damage(from.max(self.state().first), error.finding());
-            } else {
-                self.report_failure(error);
+            if !error.is_unreadable() || !is_committed || is_planted(Bug::OldDamageEndsLog) {
+                return self.report_failure(error);
             }
+            self.note_damage(from.max(self.state().first), error.finding());
+            io::Error::other(Unreadable(error))
         };
         self.entries_or(from, to, max_bytes, on_failure).await
     }
@@ -414,7 +418,7 @@ impl LogStore {
         from: u64,
         to: u64,
         max_bytes: usize,
-        on_failure: impl FnOnce(StoreError),
+        on_failure: impl FnOnce(StoreError) -> io::Error,
     ) -> io::Result<Vec<Entry>> {
         'again: loop {
             let (mut found, mut next, mut budget) = (Vec::new(), from, ReadBudget::new(max_bytes));
@@ -459,11 +463,7 @@ impl LogStore {
                     }
                     // Files may have been removed during the read.
                     _ if self.shared.state().generation != generation => continue 'again,
-                    Err(e) => {
-                        let error = e.to_io();
-                        on_failure(e);
-                        return Err(error);
-                    }
+                    Err(error) => return Err(on_failure(error)),
                     Ok((entries, left)) => {
                         next += entries.len() as u64;
                         budget = left;
@@ -510,13 +510,15 @@ impl LogStore {
 
     /// Damage ends the writer, and with it the log role: other parts of the disk may be damaged,
     /// too.
-    fn report_failure(&self, error: StoreError) {
+    fn report_failure(&self, error: StoreError) -> io::Error {
+        let reported = error.to_io();
         let mut state = self.shared.state();
         state.failure = Some(error.failure());
         if let StoreError::Corrupt { file, why } = error {
             // If this fails, the writer is ending already.
             drop(self.send(&state, Request::new(Change::ReportDamage { file, why }, Report::None)));
         }
+        reported
     }
 
     fn has_ended(&self) -> bool {

@@ -4,6 +4,7 @@
 use super::*;
 use crate::storage::files::journal::JOURNAL;
 use crate::storage::files::metadata::METADATA;
+use crate::storage::machine_state::MachineState;
 use crate::storage::verify::verify;
 use beam_disk::sim::{SimDisk, SimDiskOptions};
 use openraft::storage::RaftLogReader;
@@ -192,5 +193,53 @@ fn verify_reports_all_damage() {
             "{verified:?}"
         );
         assert!(has(&names[1], "bytes long, but was"), "{verified:?}");
+    });
+}
+
+/// Prevents a voter that stays out because of an old segment, while the others may need its vote.
+#[test]
+fn a_node_starts_and_appends_without_a_segment_that_it_has_applied() {
+    const FIRST: &str = "segment-000000000000";
+    let faults: [fn(&SimDisk) -> io::Result<()>; 4] = [
+        |disk| disk.remove(FIRST),
+        |disk| disk.create(FIRST).map(drop),
+        |disk| disk.open(FIRST)?.set_len(disk.len(FIRST)? / 2),
+        |disk| disk.lose_sectors(FIRST),
+    ];
+    run(async {
+        for (number, fault) in faults.into_iter().enumerate() {
+            let disk = log(true, 0).await;
+            let store = open(&disk).await.unwrap();
+            let applied = Some(id(1, ENTRIES - 1));
+            let machine = MachineState { applied, ..MachineState::clone(&store.machine()) };
+            store.set_machine(Arc::new(machine)).unwrap();
+            store.seal().await.unwrap();
+            store.close().await.unwrap();
+
+            fault(&disk).unwrap();
+            let mut store = open(&disk).await.unwrap();
+            assert!(store.limited_get_log_entries(0, 1).await.unwrap().is_empty(), "{number}");
+            assert!(store.damage().unwrap().finding.starts_with(FIRST), "{number}");
+            append(&mut store, [data(1, ENTRIES)]).await.unwrap();
+
+            store.purge(id(1, ENTRIES - 1)).await.unwrap();
+            assert!(store.damage().is_none(), "{number}: the damaged entries are truncated");
+            store.close().await.unwrap();
+        }
+    });
+}
+
+/// A scan begins a new segment, and must then find the damage in the former one.
+#[test]
+fn damage_in_the_open_segment_does_not_end_the_writer_when_it_is_sealed() {
+    run(async {
+        let disk = disk();
+        let options = StoreOptions { segment_bytes: 1 << 20, ..options() };
+        let mut store =
+            LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap();
+        append(&mut store, (0..ENTRIES).map(|index| data(1, index))).await.unwrap();
+        damage_entry(&disk, 0);
+        store.seal().await.unwrap();
+        append(&mut store, [data(1, ENTRIES)]).await.unwrap();
     });
 }

@@ -16,6 +16,7 @@
 
 use super::change::EpochMetadata;
 use super::journal::Journal;
+use super::leaders::Leaders;
 use super::metadata::{Metadata, MetadataFile, SealedSegment, SegmentRecord};
 use super::segment::{Segment, is_segment_name};
 use crate::storage::error::StoreError;
@@ -37,6 +38,9 @@ pub struct LogFiles {
     journal: Journal,
     /// The newest index in the segments.
     last: Option<u64>,
+    /// The leaders of the entries in the segments. A roll must not search them on the disk, where
+    /// damage would end the writer.
+    leaders: Leaders,
     /// The bytes written to the last segment, if it is open for writing.
     written_bytes: Option<u64>,
     /// The space that the files of all segments take, except the last one.
@@ -46,7 +50,7 @@ pub struct LogFiles {
 }
 
 impl LogFiles {
-    /// `last` is the newest index in the segments.
+    /// `leaders` are those of the entries in the segments, and `last` is their newest index.
     pub fn new(
         disk: Arc<dyn Disk>,
         metadata_file: MetadataFile,
@@ -54,7 +58,7 @@ impl LogFiles {
         segment_bytes: u64,
         segments: Vec<Arc<Segment>>,
         journal: Journal,
-        last: Option<u64>,
+        (leaders, last): (Leaders, Option<u64>),
     ) -> Self {
         let sealed_bytes = sealed_bytes(&metadata, &segments);
         Self {
@@ -65,6 +69,7 @@ impl LogFiles {
             segments,
             journal,
             last,
+            leaders,
             written_bytes: None,
             sealed_bytes,
             unsaved: false,
@@ -158,6 +163,7 @@ impl LogFiles {
                 segment.append(entries, self.segment_bytes.saturating_sub(used).max(1))?;
             self.written_bytes = Some(used + bytes);
             self.last = Some(entries[count - 1].log_id.index);
+            entries[..count].iter().for_each(|entry| self.leaders.push(entry.log_id));
             entries = &entries[count..];
         }
         Ok(())
@@ -196,24 +202,18 @@ impl LogFiles {
     fn roll(&mut self, first: u64) -> Result<u64, StoreError> {
         let sealed = match (self.segments.last(), self.last) {
             (Some(full), Some(last)) => {
-                let mut leaders = self.metadata.leaders.clone();
-                leaders.search(std::slice::from_ref(full), last)?;
                 full.seal()?;
-                Some((
-                    full.record.number,
-                    SealedSegment { last, bytes: full.file_bytes()? },
-                    leaders,
-                ))
+                Some((full.record.number, SealedSegment { last, bytes: full.file_bytes()? }))
             }
             _ => None,
         };
         self.written_bytes = None;
         let record = SegmentRecord { number: self.metadata.next_segment, first };
         let segment = Segment::create(self.disk.clone(), record)?;
-        if let Some((number, sealed, leaders)) = sealed {
+        if let Some((number, sealed)) = sealed {
             self.sealed_bytes += self.segments.last().map_or(Ok(0), |s| s.allocated_bytes())?;
             self.metadata.sealed.insert(number, sealed);
-            self.metadata.leaders = leaders;
+            self.metadata.leaders = self.leaders.clone();
         }
         self.segments.push(Arc::new(segment));
         self.save(|metadata| {
@@ -247,6 +247,7 @@ impl LogFiles {
         for segment in self.unlist(keep..self.segments.len())? {
             segment.remove()?;
         }
+        self.leaders.remove_from(index);
         if self.last.is_some_and(|last| last >= index) {
             self.last = index.checked_sub(1).filter(|_| !self.segments.is_empty());
         }
@@ -266,6 +267,7 @@ impl LogFiles {
         }
         self.metadata.purged = Some(upto);
         self.metadata.leaders.remove_up_to(upto.index);
+        self.leaders.remove_up_to(upto.index);
         let ends =
             self.segments.iter().skip(1).map(|next| Some(next.record.first - 1)).chain([self.last]);
         let count = ends
@@ -347,7 +349,9 @@ impl LogFiles {
             last.open_for_writing()?;
             self.last = last.index_range()?.map(|(_, end)| end).or(self.last);
         }
-        Ok(())
+        // The change that has failed may be on the disk or not.
+        self.leaders.remove_from(self.last.map_or(0, |last| last + 1));
+        self.last.map_or(Ok(()), |last| self.leaders.search(&self.segments, last))
     }
 }
 

@@ -33,6 +33,8 @@ pub struct OpenedLog {
     pub leaders: Leaders,
     /// The last entries, which are in no segment.
     pub journaled: Vec<Entry>,
+    /// The first entry of a damaged segment that this node can do without, and its fault.
+    pub damage: Option<(u64, StoreError)>,
 }
 
 /// Whether a directory holds a log.
@@ -91,15 +93,14 @@ fn open_files(
     }
     // A process that was killed may not have done this after it gave a file its name.
     disk.sync_dir()?;
-    if let Some(missing) = segments.iter().find(|s| !names.contains(&s.file_name())) {
-        return Err(missing_file(missing));
-    }
+    let damage = check_files(&segments, &names, &metadata)?;
     for segment in segments.iter().filter(|s| !metadata.sealed.contains_key(&s.record.number)) {
         disk.reload(&segment.file_name())?;
     }
     let last = check_segments(&segments, &mut metadata)?;
     let last_index = last.map(|id| id.index);
     let mut leaders = find_leaders(&segments, &mut metadata, last_index)?;
+    let in_segments = (leaders.clone(), last_index);
     let known = last_index.max(metadata.purged.map(|id| id.index));
     let journal = FoundJournal::read(&*disk, metadata.journal_blocks, known)?;
     let journaled = journal.entries().to_vec();
@@ -115,10 +116,10 @@ fn open_files(
         segment_bytes,
         segments,
         journal,
-        last_index,
+        in_segments,
     );
     let queue = WriteQueue::new(disk, files, options.reserve_bytes)?;
-    Ok(OpenedLog { queue, metadata, last, leaders, journaled })
+    Ok(OpenedLog { queue, metadata, last, leaders, journaled, damage })
 }
 
 /// Checks that no segment is newer than the metadata. Only the next one may exist before it is
@@ -149,9 +150,38 @@ fn is_empty(segment: &Segment) -> Result<bool, StoreError> {
     Ok(range.is_none())
 }
 
-/// Checks that no entry is missing, and returns the last one. Of a sealed segment only the file
-/// size is compared with the metadata. Opened are only the last segment, and those sealed by an
-/// earlier version, once.
+/// Checks that each segment has a file, and each sealed one its size. Returns the first fault among
+/// the entries that this node has applied. It votes without those, so only other faults are errors.
+fn check_files(
+    segments: &[Arc<Segment>],
+    names: &BTreeSet<String>,
+    metadata: &Metadata,
+) -> Result<Option<(u64, StoreError)>, StoreError> {
+    let mut damage = None;
+    for segment in segments {
+        let sealed = metadata.sealed.get(&segment.record.number);
+        let checked = match sealed {
+            _ if !names.contains(&segment.file_name()) => Err(missing_file(segment)),
+            Some(sealed) => check_size(segment, *sealed),
+            None => Ok(()),
+        };
+        let Err(fault) = checked else { continue };
+        let is_dispensable = sealed.is_some_and(|sealed| is_applied(sealed.last, metadata));
+        if !fault.is_damage() || !is_dispensable {
+            return Err(fault);
+        }
+        damage = damage.or(Some((segment.record.first, fault)));
+    }
+    Ok(damage)
+}
+
+fn is_applied(index: u64, metadata: &Metadata) -> bool {
+    let has_reached = |id: Option<LogId>| id.is_some_and(|id| index <= id.index);
+    has_reached(metadata.machine.applied) && has_reached(metadata.committed)
+}
+
+/// Checks that the segments leave no gap, and returns the last entry. Opened are only the last
+/// segment, and those sealed by an earlier version, once.
 fn check_segments(
     segments: &[Arc<Segment>],
     metadata: &mut Metadata,
@@ -195,15 +225,15 @@ fn check_segments(
                 format!("it ends at entry {}, but the next segment begins at {next}", sealed.last);
             return Err(corrupt(segment, why));
         }
-        check_size(segment, sealed)?;
         last = Some((segment, sealed.last));
     }
-    match last {
-        None => Ok(None),
-        Some((segment, end)) => {
-            Ok(segment.entries(end, end, &mut ReadBudget::new(0))?.first().map(|e| e.log_id))
-        }
+    let Some((segment, end)) = last else { return Ok(None) };
+    // The last segment may be empty, and the one before it damaged.
+    let is_sealed = metadata.sealed.contains_key(&segment.record.number);
+    if is_sealed && let Some(id) = metadata.leaders.log_id(end) {
+        return Ok(Some(id));
     }
+    Ok(segment.entries(end, end, &mut ReadBudget::new(0))?.first().map(|e| e.log_id))
 }
 
 /// The leaders of all entries up to the last one. Those of the sealed segments are searched only if

@@ -4,6 +4,7 @@
 //! is.
 
 use super::metadata::SegmentRecord;
+use super::open::missing_file;
 use super::redb_guard::{At, guarded};
 use super::segment_rows::{self, Rows};
 use crate::storage::error::StoreError;
@@ -13,6 +14,7 @@ use beam_disk::Disk;
 use redb::{
     Builder, Database, DatabaseError, ReadOnlyDatabase, ReadableDatabase, WriteTransaction,
 };
+use std::io::ErrorKind;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// The prefix of the names of segment files.
@@ -93,7 +95,10 @@ impl Segment {
     /// the kernel.
     pub fn evict(&self) -> Result<(), StoreError> {
         self.close_sealed()?;
-        Ok(self.disk.evict(&self.file_name())?)
+        match self.disk.evict(&self.file_name()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Err(missing_file(self)),
+            evicted => Ok(evicted?),
+        }
     }
 
     /// Opens it for writing, and repairs it after a crash.
@@ -147,7 +152,10 @@ impl Segment {
     /// Closes and removes the file. It must not be listed any more.
     pub fn remove(&self) -> Result<(), StoreError> {
         self.close()?;
-        Ok(self.disk.remove(&self.file_name())?)
+        match self.disk.remove(&self.file_name()) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Appends entries in one transaction, at least one, until they take `bytes_max`. Returns how
@@ -252,7 +260,10 @@ impl Segment {
 
     fn open_read_only(&self) -> Result<ReadOnlyDatabase, StoreError> {
         let name = self.file_name();
-        let file = self.disk.open(&name)?;
+        let file = match self.disk.open(&name) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Err(missing_file(self)),
+            file => file?,
+        };
         guarded(&name, || {
             match Builder::new()
                 .set_cache_size(SEALED_CACHE_BYTES)

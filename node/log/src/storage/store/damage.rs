@@ -6,10 +6,9 @@
 //! [rebuilt](crate::recovery::damage) once the others can do without it.
 
 use super::LogStore;
-use crate::storage::error::REBUILDS_ITSELF;
+use crate::storage::error::{REBUILDS_ITSELF, StoreError};
 use beam_wire::previous_release::SCAN_FOUND_DAMAGE;
 use beam_wire::{Complaint, Problem};
-use std::io;
 use std::ops::Range;
 
 /// A read that has met damage.
@@ -20,6 +19,11 @@ pub struct Damage {
     /// The file and its fault.
     pub finding: String,
 }
+
+/// The error of such a read. The log goes on.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct Unreadable(pub StoreError);
 
 impl Damage {
     pub fn warning(&self) -> Complaint {
@@ -37,12 +41,6 @@ impl LogStore {
     pub(crate) fn damage(&self) -> Option<Damage> {
         let state = self.shared.state();
         state.damage.clone().filter(|damage| damage.index >= state.first())
-    }
-
-    /// Whether a read has failed for damage with which the log goes on.
-    pub(super) fn is_only_damaged(&self, error: &io::Error) -> bool {
-        let has_ended_log = self.failure().is_some_and(|failure| failure.damage.is_some());
-        error.kind() == io::ErrorKind::InvalidData && self.damage().is_some() && !has_ended_log
     }
 
     pub(super) fn note_damage(&self, index: u64, finding: String) {

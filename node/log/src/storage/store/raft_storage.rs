@@ -1,6 +1,7 @@
 //! What openraft expects of a log store.
 
 use super::LogStore;
+use super::damage::Unreadable;
 use super::writer::{Report, Request};
 use crate::storage::files::change::Change;
 use crate::storage::read_budget::entry_bytes;
@@ -55,7 +56,7 @@ impl RaftLogReader<LogTypes> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let Some((from, to)) = first_and_last(&(start..end)) else { return Ok(Vec::new()) };
         match self.entries(from, to, REQUEST_BYTES).await {
-            Err(error) if self.is_only_damaged(&error) => {
+            Err(error) if error.get_ref().is_some_and(|cause| cause.is::<Unreadable>()) => {
                 self.shared.env.sleep(READ_DAMAGED_EVERY).await;
                 Ok(Vec::new())
             }

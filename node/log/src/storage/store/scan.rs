@@ -64,7 +64,7 @@ impl LogStore {
                     self.set_scan_warning(None);
                     env.sleep(SLICE_PAUSE).await;
                 }
-                Err(error) if error.is_damage() => {
+                Err(error) if error.is_unreadable() => {
                     self.note_damage(next.max(self.state().first), error.finding());
                     env.sleep(retry_after).await;
                 }
