@@ -17,6 +17,7 @@ use crate::reach::Changes;
 use beam_wire::message::Kind;
 use beam_wire::message::api::ApiPlace;
 use beam_wire::message::log::Place;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Position, TransactionId, Version};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -90,6 +91,10 @@ impl Client {
         ends_of_epochs.remove(&epoch);
         for &end in ends_of_epochs.values() {
             self.retry_until(deadline, || self.query_all("ASK {}", Position::AtLeast(end))).await?;
+        }
+
+        if is_planted(Bug::LoadTrustsEpoch) {
+            return Ok(Some(proof));
         }
 
         // The leader comes back only if a log node has found the entry.

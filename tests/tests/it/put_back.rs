@@ -10,8 +10,9 @@ use beam_testbed::{name, partition};
 use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
+use beam_wire::message::log::Place;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Role};
+use beam_wire::{ClientRole, Code, Role};
 use futures::channel::mpsc::{self, UnboundedSender};
 use futures::{FutureExt, TryStreamExt};
 use std::ops::Range;
@@ -237,6 +238,25 @@ fn the_source_of_a_copy_fails_if_its_version_has_become_another() {
             Err(ClientError::EpochChanged { .. }) => Ok(()),
             other => bail!("{other:?}"),
         }
+    });
+}
+
+#[test]
+fn a_log_node_that_was_down_is_asked_for_a_place_as_soon_as_it_is_back() {
+    story(async |site| {
+        let snapshot = site.snapshot()?;
+        let log = site.cluster.log(&name("va"))?;
+        site.env.sleep(seconds(1)).await;
+        let place = log.complete(Place::of(site.write(5).await?)).await?;
+        ensure!(place.leader.is_some());
+
+        site.cluster.kill_node(&name(NODE), Loss::Unsynced).await;
+        ensure!(log.complete(place).await? == place, "readers outlast the log");
+        site.cluster.start_node(&name(NODE)).await?;
+        site.put_back(snapshot, Growth::PastLostEntries).await?;
+        let proved = log.complete(place).await;
+        ensure!(proved.as_ref().is_err_and(|error| error.code == Code::WrongEpoch), "{proved:?}");
+        Ok(())
     });
 }
 

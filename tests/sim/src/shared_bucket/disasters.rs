@@ -3,6 +3,7 @@
 
 use super::cluster::Cluster;
 use super::events::{fail_requests, restore, restore_elsewhere};
+use super::load::OpenLoad;
 use super::snapshot::Snapshot;
 use super::writers::{self, Interruption};
 use super::{PATIENCE, SharedBucket, check, client};
@@ -51,8 +52,8 @@ pub async fn restore_in_place(
     restore(&cluster, chance).await
 }
 
-/// All disks of a cluster go back to a snapshot. Half of the time, its writers run on other
-/// machines, and go on.
+/// All disks of a cluster go back to a snapshot, under a load. Half of the time, its writers run on
+/// other machines, and go on.
 pub async fn put_disks_back(
     shared: &Rc<SharedBucket>,
     event: &Event,
@@ -60,6 +61,7 @@ pub async fn put_disks_back(
 ) -> Result<()> {
     let cluster = shared.victim(chance);
     Snapshot::take(&cluster).await?;
+    let load = OpenLoad::begin(&cluster, event.number).await?;
     shared.env.sleep(event.lasts).await;
 
     let restarts_writer = chance.one_in(2);
@@ -73,7 +75,8 @@ pub async fn put_disks_back(
         cluster.writers.kill_all();
         writers::start(&cluster);
     }
-    client::start(&cluster).await.map(drop)
+    client::start(&cluster).await?;
+    load.finish(&cluster).await
 }
 
 /// Only one of three nodes survives. Half of the time, it was down while the last writes were

@@ -14,6 +14,7 @@ mod cluster;
 mod disasters;
 mod events;
 mod ledger;
+mod load;
 mod ownership;
 mod snapshot;
 mod writers;
