@@ -56,6 +56,12 @@ impl Room {
     pub fn for_inserts(self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_bytes)
     }
+
+    /// Whether less than two reserves are left for inserts, so that a log should keep no more than
+    /// it must. A fast writer takes some seconds to fill them.
+    pub fn is_short(self) -> bool {
+        self.for_inserts() < 2 * self.reserve_bytes
+    }
 }
 
 /// What one view holds.

@@ -24,7 +24,7 @@ use accounts::{Accounts, Key};
 use beam_control::redundancy::LogSurvey;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
-use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Uncommitted, no_room};
+use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Room, Uncommitted, no_room};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
 use beam_wire::{CallError, DatabaseId, Name, Role};
@@ -45,9 +45,6 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long an insert that may not fit waits until the views have applied those before it.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// A log is short of room when less than so many reserves are left for inserts. A fast writer takes
-/// some seconds to fill them.
-const SHORT_RESERVES: u64 = 2;
 
 /// What this node knows of the disks of the cluster.
 pub(crate) struct Space {
@@ -80,7 +77,7 @@ impl SpaceState {
 
     fn is_log_short(&self) -> bool {
         let mut rooms = self.reports.values().filter_map(|report| report.reply.log);
-        rooms.any(|room| room.for_inserts() < room.reserve_bytes * SHORT_RESERVES)
+        rooms.any(Room::is_short)
     }
 }
 

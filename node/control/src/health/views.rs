@@ -89,16 +89,15 @@ impl<'a> Views<'a> {
 
     /// The datacenter and the ranges of each view that serves and follows the log.
     pub fn sound(&self) -> Vec<(&Name, &[Served])> {
-        let is_sound = |view: &&ViewReport<'a>| {
+        self.counting().map(|view| (view.datacenter, &view.status.serves[..])).collect()
+    }
+
+    fn counting(&self) -> impl Iterator<Item = ViewReport<'a>> {
+        self.usable.iter().copied().filter(|view| {
             view_counts(view.status, self.pace(view.node))
                 && !self.newest.lags_far(view.status)
                 && !self.has_problem(view.node)
-        };
-        self.usable
-            .iter()
-            .filter(is_sound)
-            .map(|view| (view.datacenter, &view.status.serves[..]))
-            .collect()
+        })
     }
 
     /// Whether every range is served somewhere, if only by views that lag.
@@ -116,8 +115,7 @@ impl<'a> Views<'a> {
     }
 
     pub fn is_fully_replicated(&self) -> bool {
-        let current: Vec<_> =
-            self.usable.iter().filter(|view| !self.newest.lags_far(view.status)).copied().collect();
+        let current = Vec::from_iter(self.counting());
         let datacenters = coverage::datacenters(&self.planned, &self.responding);
         let mut ranges =
             datacenters.into_iter().flat_map(|datacenter| coverage::replicas(&current, datacenter));

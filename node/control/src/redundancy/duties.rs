@@ -48,7 +48,9 @@ impl Duties {
         staying: &Staying,
     ) -> Option<String> {
         if self.needs_quorum() {
-            let Some(voters) = voters else { return Some("no log node responds".into()) };
+            let Some(voters) = voters.map(Voters::for_restart) else {
+                return Some("no log node responds".into());
+            };
             let check = |voter: &Member| {
                 voters.check(voter)?;
                 if staying.contains_key(&voter.node) { Ok(()) } else { Err(Shortfall::Unsettled) }

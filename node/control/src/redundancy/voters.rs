@@ -47,6 +47,22 @@ pub enum Shortfall {
 /// # Errors
 /// The first reason why it does not.
 pub fn check_member(member: &Member, status: Option<&LogStatusReply>) -> Result<(), Shortfall> {
+    check_for(Work::Writes, member, status)
+}
+
+/// What a voter is counted on for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Work {
+    Writes,
+    /// Elections and reads, which need no room.
+    Votes,
+}
+
+fn check_for(
+    work: Work,
+    member: &Member,
+    status: Option<&LogStatusReply>,
+) -> Result<(), Shortfall> {
     let status = status.ok_or(Shortfall::Silent)?;
     if status.info.raft_id != member.raft_id || status.has(&Problem::OlderDisk) {
         return Err(Shortfall::LostLog);
@@ -54,7 +70,7 @@ pub fn check_member(member: &Member, status: Option<&LogStatusReply>) -> Result<
     if status.has(&Problem::DamagedLog) || status.has(&Problem::FailingLogDisk) {
         return Err(Shortfall::OutOfService);
     }
-    if status.full && !is_planted(Bug::FullVoterCounts) {
+    if status.full && work == Work::Writes && !is_planted(Bug::FullVoterCounts) {
         return Err(Shortfall::Full);
     }
     if status.has(&Problem::Leaving) {
@@ -77,6 +93,7 @@ pub struct Voters<'a> {
     /// The leader, else the node that knows most. What others say of the members may be long out of
     /// date.
     authority: &'a LogStatusReply,
+    work: Work,
 }
 
 impl<'a> Voters<'a> {
@@ -85,7 +102,15 @@ impl<'a> Voters<'a> {
     pub fn of(statuses: &'a [LogStatusReply], paces: &'a [(Name, Pace)]) -> Option<Voters<'a>> {
         let knowledge = |info: &LogInfoReply| (info.epoch, info.leads(), info.term, info.committed);
         let authority = statuses.iter().max_by_key(|status| knowledge(&status.info))?;
-        Some(Voters { statuses, paces, authority })
+        Some(Voters { statuses, paces, authority, work: Work::Writes })
+    }
+
+    /// The voters as a stop in turn sees them. If full disks leave no majority, writes are refused
+    /// anyway, and the remedy is a restart with larger disks. Full voters count then.
+    pub(super) fn for_restart(self) -> Voters<'a> {
+        let is_full = |voter: &Member| self.status(&voter.node).is_some_and(|status| status.full);
+        let with_room = self.all().filter(|voter| !is_full(voter)).count();
+        if with_room < self.quorum() { Voters { work: Work::Votes, ..self } } else { self }
     }
 
     /// The status of the leader, if it has responded.
@@ -118,7 +143,7 @@ impl<'a> Voters<'a> {
         if epoch.is_some() && epoch != self.authority.info.epoch {
             return Err(Shortfall::LostLog);
         }
-        check_member(voter, status)?;
+        check_for(self.work, voter, status)?;
 
         let has_missed_goal = self.paces.iter().any(|(node, _)| *node == voter.node);
         if has_missed_goal && !is_planted(Bug::LaggingVoterCounts) {

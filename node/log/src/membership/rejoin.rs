@@ -19,9 +19,11 @@ use crate::info::info;
 use crate::recovery::damage::{self, Service};
 use crate::recovery::old_files;
 use crate::status::Leaving;
+use crate::storage::error::StoreError;
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::store::LogStore;
+use beam_control::redundancy::Goal;
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
@@ -32,6 +34,7 @@ use beam_wire::message::repairs::{Action, Record};
 use beam_wire::probe::{Branch, reached};
 use futures::future::join_all;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -111,7 +114,11 @@ impl Rejoin {
         let service = Service::InService(&self.leaving.to_rebuild);
         damage::permit_rebuild(env, &self.remote, &options.node, service, &found.finding).await?;
         reached(Branch::DamagedLogRebuilt);
-        self.archive("damaged").await.map_err(|error| error.message)
+        let archived = self.archive("damaged", old_files::make_way).await;
+        archived.map_err(|error| {
+            self.leaving.to_rebuild.store(false, Ordering::SeqCst);
+            error.message
+        })
     }
 
     fn is_in_read_region(&self) -> bool {
@@ -167,14 +174,30 @@ impl Rejoin {
             RejoinStep::Replace | RejoinStep::Add => {}
         }
         match step {
-            RejoinStep::Archive => self.archive("outdated").await,
+            RejoinStep::Archive => self.archive_outdated().await,
             RejoinStep::Replace => self.replace(&leader.node, &others).await,
             RejoinStep::Add => self.add(&leader.node).await,
         }
     }
 
-    /// Leaves the marker of a rebuild, which the next start completes.
-    async fn archive(&self, adjective: &str) -> Result<(), CallError> {
+    /// This node has no vote that counts, so it need not wait. But its files may be deleted later
+    /// only if the others can do without them now.
+    async fn archive_outdated(&self) -> Result<(), CallError> {
+        let Group { env, options, .. } = &self.group;
+        let (service, goal) = (Service::OutOfService, Goal::Newest);
+        match damage::check_others(env, &self.remote, &options.node, service, goal).await {
+            Ok(()) => self.archive("outdated", old_files::make_way).await,
+            Err(_) => self.archive("outdated", old_files::keep).await,
+        }
+    }
+
+    /// Leaves the marker of a rebuild, which the next start completes. `prepare` says what becomes
+    /// of the [`old_files`].
+    async fn archive(
+        &self,
+        adjective: &str,
+        prepare: fn(&dyn Disk) -> Result<(), StoreError>,
+    ) -> Result<(), CallError> {
         let former = FormerIdentity {
             raft_id: Some(self.store.raft_id()),
             cluster: Some(self.store.cluster().clone()),
@@ -183,7 +206,7 @@ impl Rejoin {
         let failed =
             |why: String| CallError::never(Code::Storage, format!("cannot archive its log: {why}"));
         let write = move || {
-            old_files::make_way(&*disk)?;
+            prepare(&*disk)?;
             rejoin_marker::write(&*disk, &marker)
         };
         let written = self.group.env.blocking(write).await;

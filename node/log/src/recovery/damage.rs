@@ -53,7 +53,7 @@ pub async fn permit_rebuild(
 }
 
 /// Succeeds if the other voters can do without this node, and without its files.
-pub(super) async fn check_others(
+pub(crate) async fn check_others(
     env: &Env,
     log: &RemoteLog,
     me: &Name,

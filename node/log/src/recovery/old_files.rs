@@ -14,6 +14,7 @@ use crate::storage::store::LogStore;
 use beam_control::redundancy::Goal;
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
+use beam_wire::Timestamp;
 use beam_wire::probe::{Bug, is_planted};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +28,6 @@ const ORDER: MarkerFile = MarkerFile {
 };
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The files go when less than so many reserves are left for inserts. Api nodes would then begin to
-/// truncate the log more than they want.
-const SHORT_RESERVES: u64 = 2;
 
 /// Deletes the files of the last automatic rebuild, and lets those of the next one be deleted. Call
 /// it when the other voters can do without this node.
@@ -60,7 +58,8 @@ fn delete(disk: &dyn Disk) -> Result<(), StoreError> {
     keep(disk)
 }
 
-/// Deletes the files when the disk runs short, if the other voters have a sound log. Never returns.
+/// Deletes the files when the disk runs short, unless repairs are paused or no sound log has their
+/// entries. Never returns.
 pub(crate) async fn free_when_short(
     group: Group,
     store: LogStore,
@@ -70,8 +69,7 @@ pub(crate) async fn free_when_short(
     let Group { env, options, .. } = &group;
     loop {
         env.sleep(LOOK_EVERY).await;
-        let room = room(store.space(), options.store.reserve_bytes);
-        let is_short = room.for_inserts() < room.reserve_bytes * SHORT_RESERVES;
+        let is_short = room(store.space(), options.store.reserve_bytes).is_short();
         if !is_short || is_planted(Bug::OldLogFillsDisk) {
             continue;
         }
@@ -81,8 +79,12 @@ pub(crate) async fn free_when_short(
             if names.is_empty() {
                 return Ok(());
             }
-            // A voter has copied the whole log again.
-            if !group.is_voter() {
+            let now = Timestamp::from_unix(env.unix_time());
+            if log.repairs().await.switch.paused_until.is_some_and(|until| now < until) {
+                return Err("repairs are paused".into());
+            }
+            let has_whole_log = group.is_voter() && store.damage().is_none();
+            if !has_whole_log {
                 check_others(env, &log, &options.node, Service::OutOfService, Goal::Newest).await?;
             }
             let files = disk.clone();

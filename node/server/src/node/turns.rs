@@ -141,7 +141,9 @@ impl Leaver<'_> {
             }
         };
         let (of_log, staying) = join(of_log, self.staying(&network, deputies, newest)).await;
-        let is_unconfirmed = duties.needs_quorum() && newest.is_none();
+        // Only a leader knows what the others have on their disks.
+        let has_leader = of_log.voters().is_some_and(|voters| voters.leader().is_some());
+        let is_unconfirmed = duties.needs_quorum() && !(newest.is_some() && has_leader);
         let obstacle = duties.obstacle(own, &topology, of_log.voters(), &staying);
         obstacle.or(is_unconfirmed.then(|| "the log has no quorum now".into()))
     }
