@@ -161,8 +161,8 @@ groups:
           summary: The p99 of {{ $labels.call }} calls is above 2.5 s. Check queues, lag and round trips.
 
       - alert: BeamNodeDegraded
-        # A lossy link has an alert of its own, which fires once for all nodes that use it.
-        expr: max by (cluster, datacenter, node, kind) (beam_node_findings{kind!="lossy_link"}) > 0
+        # A lossy link has an alert of its own, which fires once for all nodes that use it. Small buffers are only a notice.
+        expr: max by (cluster, datacenter, node, kind) (beam_node_findings{kind!~"lossy_link|small_buffers"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

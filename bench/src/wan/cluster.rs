@@ -191,8 +191,9 @@ impl Cluster {
         let gathered = beam_control::health::gather(&site.client).await?;
         let reports = gathered.reports(&self.topology);
         let status = reports.status;
-        if let Some(finding) = diagnose(&reports).findings.first() {
-            bail!("{finding}");
+        let health = diagnose(&reports);
+        if health.severity().is_some() {
+            bail!("{}", health.findings[0]);
         }
         let expected = self.topology.nodes.len() - self.topology.nodes_with(Role::Api).count();
         let found = status.log.len() + status.views.len();

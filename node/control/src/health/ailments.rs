@@ -1,6 +1,6 @@
 //! Findings about nodes that respond, and whose disks, links or processes are sick.
 
-use super::finding::{Cause, Finding, Remedy};
+use super::finding::{Cause, Finding, Remedy, Severity};
 use beam_wire::message::vitals::{Ailment, Vitals};
 use beam_wire::{Name, Role};
 
@@ -74,12 +74,26 @@ pub(super) fn findings(all: &[Vitals], other: &[Finding]) -> Vec<Finding> {
     }
     let finding = |(nodes, datacenter, ailment): (Vec<Name>, &Name, &Ailment)| {
         let remedy = Remedy::Treat { nodes: nodes.clone(), ailment: ailment.clone() };
-        Finding::degraded(
-            Cause::Ailing { nodes, datacenter: datacenter.clone(), ailment: ailment.clone() },
-            Some(remedy),
-        )
+        Finding {
+            severity: severity(ailment),
+            cause: Cause::Ailing {
+                nodes,
+                datacenter: datacenter.clone(),
+                ailment: ailment.clone(),
+            },
+            remedy: Some(remedy),
+        }
     };
     found.into_iter().map(finding).collect()
+}
+
+/// Most kernels cut the buffers, and a container cannot change that. Upgrades wait for a healthy
+/// cluster, so they would never begin. A link that does lose packets is a finding of its own.
+fn severity(ailment: &Ailment) -> Severity {
+    match ailment {
+        Ailment::SmallBuffers { .. } => Severity::Notice,
+        _ => Severity::Degraded,
+    }
 }
 
 fn listed(nodes: &[Name]) -> String {

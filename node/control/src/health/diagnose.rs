@@ -76,7 +76,7 @@ pub struct Health {
     pub sound_voters: usize,
     /// The replicas of every range, by datacenter.
     pub replicas: Vec<(Name, Vec<RangeReplicas>)>,
-    /// Every range has two replicas in each datacenter, none of which lags far behind.
+    /// Every range has two replicas that count in each datacenter.
     pub is_fully_replicated: bool,
     /// The topology has a single node, and no other was found. It is healthy without redundancy.
     pub is_single_node: bool,
@@ -95,9 +95,10 @@ pub struct Health {
 }
 
 impl Health {
-    /// The highest severity of all findings; none if there is no finding.
+    /// The highest severity of all findings; none if the cluster is healthy.
     pub fn severity(&self) -> Option<Severity> {
-        self.findings.iter().map(|finding| finding.severity).max()
+        let highest = self.findings.iter().map(|finding| finding.severity).max();
+        highest.filter(|severity| *severity > Severity::Notice)
     }
 
     /// Whether no node of a datacenter responds.

@@ -45,6 +45,8 @@ impl Finding {
 /// How bad a finding is. The highest comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
+    /// A setting of a machine could be better. The cluster is healthy nevertheless.
+    Notice,
     /// Writes and queries work, but the next failure may change that, or they are slower than they
     /// should be.
     Degraded,

@@ -9,6 +9,7 @@ use beam_wire::message::contain::{Incident, QueryText, Suspect};
 use beam_wire::message::health::{ApiHealthReply, Pace};
 use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member};
 use beam_wire::message::view::{ViewProblem, ViewStatusReply};
+use beam_wire::message::vitals::{Ailment, Vitals};
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Epoch, LogIndex, Name, Role};
 use std::error::Error;
@@ -92,6 +93,8 @@ enum Command {
     RemoveDatacenter(String),
     /// The call for the continuous backups fails.
     BackupsFail(String),
+    /// The kernel has cut the UDP buffers of a node in `va`.
+    SmallBuffers(String),
     /// The size of the log in GiB.
     LogGib(u64),
     /// Shows the findings.
@@ -143,6 +146,7 @@ struct Cluster {
     cannot_apply: Vec<Name>,
     removed: Option<Name>,
     backups_error: Option<std::io::Error>,
+    vitals: Vec<Vitals>,
 }
 
 /// A sentence with the problem that its words suggest.
@@ -184,6 +188,7 @@ impl Cluster {
             cannot_apply: vec![],
             removed: None,
             backups_error: None,
+            vitals: vec![],
         }
     }
 
@@ -312,7 +317,7 @@ impl Cluster {
             status: &status,
             load,
             checks: &checks,
-            vitals: &[],
+            vitals: &self.vitals,
             repairs: &Default::default(),
             expiring: &self.expiring,
             configs: &[],
@@ -426,6 +431,15 @@ impl goldenscript::Runner for Cluster {
             Command::BackupsFail(why) => {
                 self.backups_error = Some(std::io::Error::other(why.clone()))
             }
+            Command::SmallBuffers(node) => self.vitals.push(Vitals {
+                node: name(node),
+                datacenter: name("va"),
+                counters: Default::default(),
+                ailments: vec![Ailment::SmallBuffers {
+                    granted_bytes: 208 << 10,
+                    wanted_bytes: 4 << 20,
+                }],
+            }),
             Command::LogGib(gib) => self.log_gib = *gib,
             Command::Health => return self.findings(false),
             Command::Json => return self.findings(true),
@@ -436,7 +450,7 @@ impl goldenscript::Runner for Cluster {
 
 #[test]
 fn stories() {
-    stories::run("src/health/stories", 18, Cluster::new);
+    stories::run("src/health/stories", 19, Cluster::new);
 }
 
 #[test]

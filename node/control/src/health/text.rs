@@ -18,6 +18,7 @@ const QUERY_CHARS_MAX: usize = 500;
 impl fmt::Display for Severity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
+            Severity::Notice => "notice",
             Severity::Degraded => "degraded",
             Severity::Unavailable => "unavailable",
         })

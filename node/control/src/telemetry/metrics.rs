@@ -24,7 +24,7 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
         u8::from(health.is_some()),
     );
     let Some(health) = health else { return };
-    for severity in [Severity::Degraded, Severity::Unavailable] {
+    for severity in [Severity::Notice, Severity::Degraded, Severity::Unavailable] {
         let count = health.findings.iter().filter(|finding| finding.severity == severity).count();
         to.add(
             "cluster_findings",

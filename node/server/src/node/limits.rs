@@ -16,6 +16,10 @@ pub(super) fn small_buffers(listen: SocketAddr) -> Option<Ailment> {
     let granted = granted_buffer_bytes()
         .inspect_err(|error| tracing::warn!("the size of the UDP buffers is unknown: {error}"))
         .ok()?;
+    judge_buffers(granted, listen)
+}
+
+fn judge_buffers(granted: usize, listen: SocketAddr) -> Option<Ailment> {
     if granted >= BUFFER_BYTES {
         return None;
     }
@@ -35,4 +39,30 @@ pub(super) fn few_open_files() -> Option<Ailment> {
         Err(_) => return None,
     };
     (open + SPARE_FILES > limit).then_some(Ailment::FewOpenFiles { open, limit })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usual_buffers_of_linux_are_an_ailment_except_on_loopback() {
+        let at = |address: &str| address.parse().unwrap();
+        let small = Ailment::SmallBuffers { granted_bytes: 212_992, wanted_bytes: 4 << 20 };
+        assert_eq!(judge_buffers(212_992, at("[::]:7100")), Some(small));
+        assert_eq!(judge_buffers(212_992, at("127.0.0.1:7100")), None);
+        assert_eq!(judge_buffers(4 << 20, at("[::]:7100")), None);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_granted_size_is_the_limit_of_the_kernel() {
+        let limit = |name: &str| {
+            let text = std::fs::read_to_string(format!("/proc/sys/net/core/{name}"));
+            text.map(|text| text.trim().parse::<usize>().unwrap())
+        };
+        // A container may hide the limits of its host.
+        let (Ok(receiving), Ok(sending)) = (limit("rmem_max"), limit("wmem_max")) else { return };
+        assert_eq!(granted_buffer_bytes().unwrap(), receiving.min(sending).min(BUFFER_BYTES));
+    }
 }

@@ -104,7 +104,7 @@ function nodeRow({ node: name, up, reads, writes }, role, status, leader) {
   const report = status?.[role === "log" ? "log" : "views"].find(({ node }) => node === name);
   if (!report) return { name, role, state: "healthy", progress: "–" };
   if (report.error) return { name, role, state: "degraded", progress: "no status", note: report.error };
-  const finding = status.findings.find(isAbout(name));
+  const finding = status.findings.filter(({ severity }) => severity !== "notice").find(isAbout(name));
   const row = { name, state: finding ? "degraded" : "healthy", note: finding?.message };
   if (role === "log") {
     return { ...row, role: report === leader ? "leader" : "follower", progress: `at ${number(report.last ?? 0)}` };

@@ -3,6 +3,8 @@
 import { copy } from "./clipboard.js";
 import { html } from "./dom.js";
 
+const SEVERITIES = ["unavailable", "degraded", "notice"];
+
 /**
  * The worst first, and those with a remedy before those without: on a wall, the list is not scrolled.
  * @param {{findings: import("./cluster.js").Finding[], health: string, isSingleNode: boolean}} cluster
@@ -15,7 +17,7 @@ export function findingsView({ findings, health, isSingleNode }, bringBack) {
       : "Nothing is degraded.";
     return [html("p", { class: "empty" }, health === "healthy" ? fine : "Waiting for the status…")];
   }
-  const rank = ({ severity, remedy }) => (severity === "unavailable" ? 0 : 2) + (remedy ? 0 : 1);
+  const rank = ({ severity, remedy }) => 2 * SEVERITIES.indexOf(severity) + (remedy ? 0 : 1);
   return [...findings].sort((a, b) => rank(a) - rank(b)).map((finding) => findingView(finding, bringBack));
 }
 
