@@ -3,6 +3,7 @@
 use beam_client::ClientError;
 use beam_load::{Interrupted, Temporary};
 use beam_wire::{CallError, Code};
+use rustix::io::Errno;
 
 /// The exit codes of all commands. Scripts depend on their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +103,16 @@ pub fn causes(error: &anyhow::Error) -> String {
         }
     }
     text
+}
+
+/// Adds what to do if a cause is that the process may open no further file.
+pub fn with_files_hint(error: anyhow::Error) -> anyhow::Error {
+    let is_limit = |cause: &std::io::Error| Errno::from_io_error(cause) == Some(Errno::MFILE);
+    let hint = "Raise the hard limit of open files, with LimitNOFILE or ulimit -Hn";
+    match error.chain().any(|cause| cause.downcast_ref().is_some_and(is_limit)) {
+        true => anyhow::anyhow!("{}. {hint}", causes(&error)),
+        false => error,
+    }
 }
 
 /// Adds what to do if a cause is that another process uses a port.

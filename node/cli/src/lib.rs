@@ -39,7 +39,7 @@ pub fn run() -> std::process::ExitCode {
             let code = ExitCode::of(&error);
             // A reader that has left, as `head` does, needs no message.
             if code != ExitCode::BrokenPipe {
-                logging::fatal(&causes(&error));
+                logging::fatal(&causes(&exit::with_files_hint(error)));
             }
             code
         }

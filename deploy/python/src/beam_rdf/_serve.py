@@ -1,9 +1,10 @@
 """A database on this machine, for tests and notebooks."""
 
 import atexit
+import contextlib
 import os
-import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -22,6 +23,8 @@ _POLL_SECONDS = 0.02
 _QUOTED_CHARACTERS = 2000
 # A database on this machine that refuses connections has ended, and nothing restarts it.
 _RETRY_SECONDS = 5.0
+# `beam serve` sends this to NOTIFY_SOCKET, as it reports to systemd, once it has loaded its files.
+_URL_NOTICE = "X_BEAM_URL="
 _OPTIONS = ["--listen", "127.0.0.1:0", "--drain-delay", "0", "--drain-timeout", "2s"]
 
 
@@ -96,13 +99,18 @@ class _Process:
         self._temporary = str(self.directory) if directory is None else ""
         self._owner = os.getpid()
         self._output = tempfile.TemporaryFile()  # noqa: SIM115
+        self._socket_directory = tempfile.TemporaryDirectory(prefix="beam-")
+        self._notices = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._notices.bind(os.path.join(self._socket_directory.name, "notify"))
+        self._notices.settimeout(_POLL_SECONDS)
+        # Variables such as BEAM_TOPOLOGY and BEAM_RESTORE_FROM are meant for another database.
+        variables = {name: value for name, value in os.environ.items() if not name.startswith("BEAM_")}
 
         supervisor = [sys.executable, "-I", "-S", str(Path(__file__).with_name("_supervisor.py"))]
         self._supervisor = subprocess.Popen(
             [*supervisor, str(self._owner), self._temporary, *command],
             cwd=self.directory,
-            # Variables such as BEAM_TOPOLOGY and BEAM_RESTORE_FROM are meant for another database.
-            env={name: value for name, value in os.environ.items() if not name.startswith("BEAM_")},
+            env=variables | {"NOTIFY_SOCKET": self._notices.getsockname()},
             stdin=subprocess.DEVNULL,
             stdout=self._output,
             stderr=self._output,
@@ -114,17 +122,22 @@ class _Process:
     def await_url(self, seconds: float) -> str:
         deadline = time.monotonic() + seconds
         while True:
+            with contextlib.suppress(TimeoutError):
+                notice = self._notices.recv(4096).decode().strip()
+                if notice.startswith(_URL_NOTICE):
+                    self._stop_listening()
+                    return notice.removeprefix(_URL_NOTICE)
             status = self._supervisor.poll()
-            output = self.output()
-            ready = re.search(r"SPARQL endpoint: (\S+)/sparql$.*^Ready\.", output, re.DOTALL | re.MULTILINE)
-            if ready and status is None:
-                return ready[1]
             if status is not None or time.monotonic() > deadline:
+                output = self.output()
                 what = f"is not ready after {seconds:g} s" if status is None else f"has ended with exit code {status}"
                 raise StartError(
                     f"`beam serve` in {self.directory} {what}:\n{output[-_QUOTED_CHARACTERS:]}".rstrip(":\n")
                 )
-            time.sleep(_POLL_SECONDS)
+
+    def _stop_listening(self) -> None:
+        self._notices.close()
+        self._socket_directory.cleanup()
 
     def output(self) -> str:
         # The database writes at the offset of this file, which a plain read would move.
@@ -138,6 +151,7 @@ class _Process:
         self._supervisor.terminate()
         self._supervisor.wait()
         self._output.close()
+        self._stop_listening()
         # A supervisor that was stopped before it had started has deleted nothing.
         if self._temporary:
             shutil.rmtree(self._temporary, ignore_errors=True)

@@ -235,7 +235,8 @@ impl<'a> Start<'a> {
             self.client.env().timeout_at(open_at, &mut preparing).await.ok().transpose()?.is_some();
         let started =
             start_gateway(self.upstream.clone(), self.options.clone(), self.is_port_chosen).await;
-        *server = Some(started.map_err(|error| with_port_hint(error.into(), PORT_HINT))?);
+        let started = started.map_err(|error| with_port_hint(error.into(), PORT_HINT))?;
+        let server = server.insert(started);
         service::ready();
         if !is_prepared {
             preparing.await?;
@@ -245,6 +246,7 @@ impl<'a> Start<'a> {
             "Ready. Ctrl-C stops it; the data stays in {}.",
             self.folder.data.display()
         ));
+        service::prepared(server.url());
         Ok(())
     }
 

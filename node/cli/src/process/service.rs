@@ -12,6 +12,11 @@ pub fn ready() {
     notify(NotifyState::Ready);
 }
 
+/// Reports that all files are loaded, and where the database is. The Python client waits for this.
+pub fn prepared(url: &str) {
+    notify(NotifyState::Custom(&format!("X_BEAM_URL={url}")));
+}
+
 /// Reports that it has begun to stop.
 pub fn stopping() {
     notify(NotifyState::Stopping);

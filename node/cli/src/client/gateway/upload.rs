@@ -222,7 +222,10 @@ fn unchanged(mut failure: Failure) -> anyhow::Error {
     match failure.status {
         // These refusals say themselves that the facts were not taken.
         Some(
-            StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN | StatusCode::UNPROCESSABLE_ENTITY,
+            StatusCode::BAD_REQUEST
+            | StatusCode::FORBIDDEN
+            | StatusCode::REQUEST_TIMEOUT
+            | StatusCode::UNPROCESSABLE_ENTITY,
         ) => {}
         Some(StatusCode::PAYLOAD_TOO_LARGE) => {
             failure.why = format!(
