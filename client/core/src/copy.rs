@@ -149,8 +149,8 @@ impl Client {
         let settings = client.facts_of_graph(Some(SETTINGS_GRAPH), position).await?;
         let place = client.prove_place(Place::of(at)).await?;
         let reader = client.clone();
-        let proof = stream::once(async move { reader.prove_place(place).await })
-            .try_filter_map(|_| std::future::ready(Ok(None)));
+        let proof = stream::once(async move { reader.confirm_place(place).await })
+            .try_filter_map(|()| std::future::ready(Ok(None)));
 
         // Each call begins when the one before it has ended.
         let [of_shapes, of_default] = [Some(SHAPES_GRAPH), None].map(|graph| {

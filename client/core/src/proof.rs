@@ -27,6 +27,9 @@ use tokio::time::Instant;
 
 /// The searches for ids that a job runs at once. An api node runs 16 for all its clients.
 const SEARCHES_AT_ONCE: usize = 4;
+/// An api node uses a log node again this long after its return at the latest.
+const READMITTED_WITHIN: Duration = Duration::from_secs(5);
+const ASK_EVERY: Duration = Duration::from_millis(250);
 
 /// What a job knows of the log that has its transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,8 +168,28 @@ pub impl Client {
         Box::pin(self.prove(Some(proof), &[], patience)).await.map(drop)
     }
 
-    /// Has the log check a place, and returns it with the parts that it lacks. A job that reads one
-    /// version in several requests calls this before them, and with the result after them.
+    /// Checks that the log still has a place that [`ProofCalls::prove_place`] has returned. A job
+    /// that reads one version in several requests ends with this.
+    ///
+    /// An api node passes a place unchecked while it knows no working log node. A node that is back
+    /// with an older disk must not be missed, so this asks for some seconds. Then readers outlast
+    /// the log, and a truncation.
+    ///
+    /// # Errors
+    /// As [`ProofCalls::prove_place`].
+    async fn confirm_place(&self, place: Place) -> Result<(), ClientError> {
+        let deadline = self.env().now() + READMITTED_WITHIN;
+        loop {
+            // The leader comes back only if a log node has found the entry.
+            let found = self.prove_place(Place { leader: None, ..place }).await?.leader;
+            if found.is_some() || place.leader.is_none() || self.env().now() >= deadline {
+                return self.prove_place(place).await.map(drop);
+            }
+            self.env().sleep(ASK_EVERY).await;
+        }
+    }
+
+    /// Has the log check a place, and returns it with the parts that it lacks.
     ///
     /// # Errors
     /// [`ClientError::EpochChanged`] if the log has another entry there, or ends before it.

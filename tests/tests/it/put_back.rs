@@ -4,6 +4,7 @@
 use crate::patches::follow;
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, ClientError, LoadError, Position, Term, Version};
+use beam_client_core::internal::ProofCalls;
 use beam_disk::sim::{Loss, SimDisk};
 use beam_load::patch::AtEnd;
 use beam_testbed::{name, partition};
@@ -12,7 +13,7 @@ use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Place;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Code, Role};
+use beam_wire::{ClientRole, Role};
 use futures::channel::mpsc::{self, UnboundedSender};
 use futures::{FutureExt, TryStreamExt};
 use std::ops::Range;
@@ -242,20 +243,23 @@ fn the_source_of_a_copy_fails_if_its_version_has_become_another() {
 }
 
 #[test]
-fn a_log_node_that_was_down_is_asked_for_a_place_as_soon_as_it_is_back() {
+fn the_proof_of_an_export_waits_for_a_log_node_that_comes_back() {
     story(async |site| {
+        let (client, node) = (site.client.clone(), name(NODE));
         let snapshot = site.snapshot()?;
-        let log = site.cluster.log(&name("va"))?;
-        site.env.sleep(seconds(1)).await;
-        let place = log.complete(Place::of(site.write(5).await?)).await?;
-        ensure!(place.leader.is_some());
+        let place = client.prove_place(Place::of(site.write(5).await?)).await?;
+        site.cluster.kill_node(&node, Loss::Unsynced).await;
+        client.confirm_place(place).await.context("readers outlast the log")?;
 
-        site.cluster.kill_node(&name(NODE), Loss::Unsynced).await;
-        ensure!(log.complete(place).await? == place, "readers outlast the log");
-        site.cluster.start_node(&name(NODE)).await?;
-        site.put_back(snapshot, Growth::PastLostEntries).await?;
-        let proved = log.complete(place).await;
-        ensure!(proved.as_ref().is_err_and(|error| error.code == Code::WrongEpoch), "{proved:?}");
+        let returning = async {
+            site.env.sleep(seconds(1)).await;
+            site.cluster.set_disk(&node, snapshot);
+            site.cluster.wipe_view(&node)?;
+            site.cluster.start_node(&node).await
+        };
+        let (proved, returned) = futures::join!(client.confirm_place(place), returning);
+        returned?;
+        ensure!(matches!(proved, Err(ClientError::EpochChanged { .. })), "{proved:?}");
         Ok(())
     });
 }

@@ -178,7 +178,7 @@ pub fn run(args: Args) -> Result<()> {
             // The views may have sent pages of two states with the same version. That also explains
             // a term that they lack.
             let is_complete = exported.is_ok();
-            if let Err(error) = client.prove_place(place).await
+            if let Err(error) = client.confirm_place(place).await
                 && (is_complete || error.code() == Some(Code::WrongEpoch))
             {
                 let what = format!("cannot confirm that the log still has version {at}");

@@ -20,42 +20,20 @@ use tokio::time::Instant;
 const PLACE_WITHIN: Duration = Duration::from_millis(500);
 
 impl RemoteLog {
-    /// Proves a place, and returns it with the parts that it lacks. If no log node can tell, it is
-    /// returned as it is, so that readers outlast the log.
+    /// Proves a place, and returns it with the parts that it lacks. If no healthy log node can
+    /// tell, it is returned as it is, so that readers outlast the log.
     pub async fn complete(&self, place: Place) -> Result<Place, CallError> {
         let (nodes, healthy) = self.in_order();
-        let (healthy, ejected) = nodes.split_at(healthy);
-        for node in healthy {
-            if let Some(verdict) = self.ask_place(node, place).await {
-                return verdict;
-            }
-        }
-
-        // A node that was down may be back, and with an older disk.
-        let mut asked =
-            FuturesUnordered::from_iter(ejected.iter().map(|node| self.ask_place(node, place)));
-        while let Some(answer) = asked.next().await {
-            if let Some(verdict) = answer {
-                return verdict;
+        for node in &nodes[..healthy] {
+            let until = self.env.now() + PLACE_WITHIN;
+            match self.env.timeout_at(until, self.ask(node, &LogPlace { place }, until)).await {
+                Ok(Ok(place)) => return Ok(place),
+                Ok(Err(e)) if e.code == Code::WrongEpoch && !e.is_retryable() => return Err(e),
+                Ok(Err(e)) if e.code != Code::Deadline => {}
+                Ok(Err(_)) | Err(_) => self.eject(&node.node),
             }
         }
         Ok(place)
-    }
-
-    /// Returns none if the node cannot tell.
-    async fn ask_place(
-        &self,
-        node: &NodeAddress,
-        place: Place,
-    ) -> Option<Result<Place, CallError>> {
-        let until = self.env.now() + PLACE_WITHIN;
-        match self.env.timeout_at(until, self.ask(node, &LogPlace { place }, until)).await {
-            Ok(Ok(place)) => return Some(Ok(place)),
-            Ok(Err(e)) if e.code == Code::WrongEpoch && !e.is_retryable() => return Some(Err(e)),
-            Ok(Err(e)) if e.code != Code::Deadline => {}
-            Ok(Err(_)) | Err(_) => self.eject(&node.node),
-        }
-        None
     }
 
     fn known(&self) -> MutexGuard<'_, LogNodes> {
