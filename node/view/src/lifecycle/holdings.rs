@@ -179,7 +179,7 @@ impl Holdings {
         directory: &Path,
         found: &BTreeMap<u64, Identity>,
     ) -> Result<(), OpenError> {
-        let mut unreadable = Vec::new();
+        let has_list = self.views.iter().any(|view| !view.dropped);
         for (&number, identity) in found {
             if self.views.iter().any(|view| view.number == number) {
                 continue;
@@ -199,15 +199,9 @@ impl Holdings {
                     tracing::warn!("{FILE} lacks the view in {}, which is kept", path.display());
                     self.views.push(Holding { number, serves, dropped: false });
                 }
-                Err(error) => unreadable.push(error),
+                Err(error) if has_list => tracing::warn!("{error}"),
+                Err(error) => return Err(error),
             }
-        }
-        let has_view = self.views.iter().any(|view| !view.dropped);
-        for error in unreadable {
-            if !has_view {
-                return Err(error);
-            }
-            tracing::warn!("{error}");
         }
         self.views.sort_by_key(|view| view.number);
         Ok(())

@@ -67,16 +67,19 @@ impl Story {
         Ok(())
     }
 
-    /// Reopens the view: it is whole, continues to the end, and leaves no other files.
+    /// Reopens the view: it is whole, and continues to the end. A further entry removes other files.
     fn recovers(&mut self) {
         let (store, mut applier) = self.open().unwrap();
+        let gets_next_entry = store.progress().applied.0 < LENGTH;
         check_checksums(&self.model, &store, &applier);
         self.follow(&store, &mut applier).unwrap();
         assert_eq!(scan(&store, &applier).unwrap(), None);
         for index in [self.chance.random_range(LENGTH - HISTORY..LENGTH), LENGTH] {
             compare(&self.model, &store, &applier, &all(Range::ALL), index, &mut self.chance);
         }
-        assert_eq!(self.files().len(), store.snapshot().files().count());
+        if gets_next_entry {
+            assert_eq!(self.files().len(), store.snapshot().files().count());
+        }
     }
 
     fn files(&self) -> Vec<String> {
