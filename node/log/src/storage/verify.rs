@@ -3,7 +3,9 @@
 use super::error::StoreError;
 use super::files::journal::FoundJournal;
 use super::files::metadata::{METADATA, Metadata, MetadataFile, SealedSegment};
-use super::files::open::{check_committed, check_size, check_unlisted, has_log, missing_file};
+use super::files::open::{
+    check_committed, check_size, check_unlisted, check_vote, has_log, missing_file,
+};
 use super::files::segment::Segment;
 use super::read_budget::ReadBudget;
 use crate::types::LogId;
@@ -78,18 +80,10 @@ pub fn verify(
             verified.add_damage(e)?;
         }
     }
-    // The journal continues the segments, so only intact ones tell whether it is complete.
-    if verified.damages.is_empty() {
-        let known = verified.last.max(metadata.purged).map(|id| id.index);
-        match FoundJournal::read(&*disk, metadata.journal_blocks, known) {
-            Ok(journal) => {
-                let entries = journal.entries();
-                verified.add_entries(entries.len(), entries.last().map(|entry| entry.log_id));
-            }
-            Err(e) => verified.add_damage(e)?,
-        }
-    }
-    if let Err(e) = check_committed(verified.last, &metadata) {
+    // Only intact segments tell where the log ends.
+    if verified.damages.is_empty()
+        && let Err(e) = verified.check_end(&*disk, &metadata)
+    {
         verified.add_damage(e)?;
     }
     progress(Progress { segments: verified.segments, of: verified.segments });
@@ -102,7 +96,10 @@ impl Verified {
     fn add_damage(&mut self, e: StoreError) -> Result<(), StoreError> {
         match e {
             StoreError::Corrupt { file, why } => {
-                self.damages.push(Damage { file, why });
+                let damage = Damage { file, why };
+                if !self.damages.contains(&damage) {
+                    self.damages.push(damage);
+                }
                 Ok(())
             }
             e => Err(e),
@@ -112,6 +109,16 @@ impl Verified {
     fn add_entries(&mut self, count: usize, last: Option<LogId>) {
         self.entries += count as u64;
         self.last = last.max(self.last);
+    }
+
+    /// Reads the journal, and compares the last entry with the metadata.
+    fn check_end(&mut self, disk: &dyn Disk, metadata: &Metadata) -> Result<(), StoreError> {
+        let known = self.last.max(metadata.purged).map(|id| id.index);
+        let journal = FoundJournal::read(disk, metadata.journal_blocks, known)?;
+        let entries = journal.entries();
+        self.add_entries(entries.len(), entries.last().map(|entry| entry.log_id));
+        check_committed(self.last, metadata)?;
+        check_vote(self.last, metadata)
     }
 
     fn read_segment(

@@ -107,6 +107,7 @@ fn open_files(
     journaled.iter().for_each(|entry| leaders.push(entry.log_id));
     let last = journaled.last().map(|entry| entry.log_id).or(last);
     check_committed(last, &metadata)?;
+    check_vote(last, &metadata)?;
     let journal = Journal::open(disk.clone(), options.journal_bytes, journal)?;
     let (segment_bytes, saved) = (options.segment_bytes, metadata.clone());
     let files = LogFiles::new(
@@ -285,6 +286,18 @@ pub fn check_committed(last: Option<LogId>, metadata: &Metadata) -> Result<(), S
         }
         _ => Ok(()),
     }
+}
+
+/// Checks that a node which leads by its vote has no entry of a later leader. It would have saved
+/// the vote for that leader first.
+pub fn check_vote(last: Option<LogId>, metadata: &Metadata) -> Result<(), StoreError> {
+    let Some((vote, last)) = metadata.vote.zip(last) else { return Ok(()) };
+    let leads = vote.committed && vote.leader_id.node_id == metadata.raft_id;
+    if leads && vote.leader_id < last.leader_id {
+        let why = format!("it is older than entry {}, whose leader it does not know", last.index);
+        return Err(StoreError::Corrupt { file: METADATA.into(), why });
+    }
+    Ok(())
 }
 
 /// The error of a listed segment without a file.
