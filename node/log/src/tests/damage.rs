@@ -8,6 +8,7 @@ use crate::storage::machine_state::MachineState;
 use crate::storage::verify::verify;
 use beam_disk::sim::{SimDisk, SimDiskOptions};
 use openraft::storage::RaftLogReader;
+use openraft::vote::leader_id_adv::LeaderId;
 
 const ENTRIES: u64 = 14;
 
@@ -218,6 +219,8 @@ fn a_node_starts_and_appends_without_a_segment_that_it_has_applied() {
 
             fault(&disk).unwrap();
             let mut store = open(&disk).await.unwrap();
+            let first = store.try_get_log_entries(0..=0).await.unwrap();
+            assert_eq!(first[0].log_id, id(1, 0), "{number}: a start asks for this id");
             assert!(store.limited_get_log_entries(0, 1).await.unwrap().is_empty(), "{number}");
             assert!(store.damage().unwrap().finding.starts_with(FIRST), "{number}");
             append(&mut store, [data(1, ENTRIES)]).await.unwrap();
@@ -241,5 +244,39 @@ fn damage_in_the_open_segment_does_not_end_the_writer_when_it_is_sealed() {
         damage_entry(&disk, 0);
         store.seal().await.unwrap();
         append(&mut store, [data(1, ENTRIES)]).await.unwrap();
+    });
+}
+
+/// Raft would go on leading under that vote.
+#[test]
+fn metadata_from_before_the_last_election_is_refused() {
+    run(async {
+        let disk = disk();
+        let mut store = open(&disk).await.unwrap();
+        let raft_id = store.raft_id();
+        let leading =
+            |term| Vote { leader_id: LeaderId { term, node_id: raft_id }, committed: true };
+        let entry = |term, index| Entry {
+            log_id: LogId::new(leading(term).leader_id, index),
+            ..data(term, index)
+        };
+        store.save_vote(&leading(1)).await.unwrap();
+        append(&mut store, [entry(1, 0)]).await.unwrap();
+        store.close().await.unwrap();
+        let older = disk.bytes(METADATA).unwrap();
+
+        let mut store = open(&disk).await.unwrap();
+        store.save_vote(&leading(2)).await.unwrap();
+        append(&mut store, [entry(2, 1)]).await.unwrap();
+        store.close().await.unwrap();
+        let file = disk.create(METADATA).unwrap();
+        file.write(0, &older).unwrap();
+        file.sync_data().unwrap();
+        drop(file);
+
+        let refusal = open(&disk).await.err().unwrap().to_string();
+        assert!(refusal.starts_with("meta: it is older than"), "{refusal}");
+        let damages = verify(Arc::new(disk.boot()), |_| ()).unwrap().damages;
+        assert_eq!(Vec::from_iter(damages.iter().map(|damage| &damage.file)), [METADATA]);
     });
 }

@@ -9,8 +9,8 @@ use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote, is_marked, time_of};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::probe::{Branch, reached};
 use futures::{Stream, StreamExt, stream};
-use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
+use openraft::{EntryPayload, OptionalSend};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds, RangeInclusive};
@@ -34,7 +34,9 @@ impl RaftLogReader<LogTypes> for LogStore {
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
+        let is_applied = |index| self.machine().applied.is_some_and(|id| index <= id.index);
         match first_and_last(&range) {
+            Some((from, to)) if from == to && is_applied(from) => self.applied_entry(from).await,
             Some((from, to)) => self.own_entries(from, to, usize::MAX).await,
             None => Ok(Vec::new()),
         }
@@ -56,7 +58,7 @@ impl RaftLogReader<LogTypes> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let Some((from, to)) = first_and_last(&(start..end)) else { return Ok(Vec::new()) };
         match self.entries(from, to, REQUEST_BYTES).await {
-            Err(error) if error.get_ref().is_some_and(|cause| cause.is::<Unreadable>()) => {
+            Err(error) if is_unreadable(&error) => {
                 self.shared.env.sleep(READ_DAMAGED_EVERY).await;
                 Ok(Vec::new())
             }
@@ -89,6 +91,23 @@ impl RaftLogReader<LogTypes> for LogStore {
         .flat_map(stream::iter)
         .boxed()
     }
+}
+
+impl LogStore {
+    /// openraft reads an applied entry only at a start, for the id of the first one. That id is
+    /// known without the entry, so [damage](super::damage) to it must not cost the vote.
+    async fn applied_entry(&self, index: u64) -> io::Result<Vec<Entry>> {
+        match (self.entries(index, index, usize::MAX).await, self.log_id(index)) {
+            (Err(error), Some(log_id)) if is_unreadable(&error) => {
+                Ok(vec![Entry { log_id, payload: EntryPayload::Blank }])
+            }
+            (read, _) => read,
+        }
+    }
+}
+
+fn is_unreadable(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| cause.is::<Unreadable>())
 }
 
 /// The first and last index of a range.
