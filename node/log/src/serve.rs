@@ -8,7 +8,7 @@ use crate::recovery::recover;
 use beam_remote::log::pipeline::Class;
 use beam_wire::message::log::{
     LogAppendMarked, LogChange, LogClock, LogContact, LogDiscard, LogFollow, LogInfo, LogPlace,
-    LogProve, LogRecover, LogSeal, LogStamps, LogStatus, LogWitness,
+    LogProve, LogRecover, LogScan, LogSeal, LogStamps, LogStatus, LogWitness,
 };
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
 use beam_wire::message::raft::{RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
@@ -16,7 +16,7 @@ use beam_wire::message::repairs::{LogRepairs, LogRepairsReply};
 use beam_wire::message::request::TailRequest;
 use beam_wire::quic::dispatch::{Answer, Reply, replies, streams, unknown};
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code, Timestamp, dispatch};
+use beam_wire::{CallError, Code, LogIndex, Timestamp, dispatch};
 use openraft::async_runtime::WatchSender;
 
 pub(super) fn serve(log: &Log, call: Incoming) -> Answer<'_> {
@@ -31,6 +31,7 @@ pub(super) fn serve(log: &Log, call: Incoming) -> Answer<'_> {
         LogStatus => replies(status),
         LogClock => replies(clock),
         LogStamps => replies(stamps),
+        LogScan => replies(scan),
         LogSeal => replies(seal),
         LogDiscard => replies(discard),
         LogChange => replies(change_members),
@@ -99,6 +100,12 @@ async fn clock(log: &Log, _: &mut Handle<LogClock>) -> Reply<LogClock> {
 
 async fn stamps(log: &Log, call: &mut Handle<LogStamps>) -> Reply<LogStamps> {
     time::stamps(&log.readiness, &log.commits, &call.request).await
+}
+
+async fn scan(log: &Log, call: &mut Handle<LogScan>) -> Reply<LogScan> {
+    let LogScan { from, to } = call.request;
+    let next = log.readiness.store.scan_now(from.0, to.0).await;
+    next.map(LogIndex).map_err(|why| CallError::elsewhere(Code::Storage, why.to_string()))
 }
 
 async fn seal(log: &Log, _: &mut Handle<LogSeal>) -> Reply<LogSeal> {

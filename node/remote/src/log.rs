@@ -29,7 +29,7 @@ use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{
     Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply,
-    LogProve, LogProveReply, LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus,
+    LogProve, LogProveReply, LogRecover, LogRecoverReply, LogScan, LogSeal, LogStamps, LogStatus,
     LogStatusReply, LogTail, Place,
 };
 use beam_wire::message::log::{LogAppend, LogAppendMarked, Proposals};
@@ -233,6 +233,16 @@ impl RemoteLog {
     /// Makes one log node end its segment. Returns the index at which the next one begins.
     pub async fn seal(&self, node: &Name, deadline: Instant) -> Result<LogIndex, CallError> {
         self.ask_one(node, &LogSeal, deadline).await
+    }
+
+    /// Makes one log node read some of its entries. Returns the index at which to continue.
+    pub async fn scan(
+        &self,
+        node: &Name,
+        call: &LogScan,
+        deadline: Instant,
+    ) -> Result<LogIndex, CallError> {
+        self.ask_one(node, call, deadline).await
     }
 
     /// The state of one log node, in short.

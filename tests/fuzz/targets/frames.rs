@@ -95,6 +95,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiHistoryRows => call::<beam_wire::message::loads::ApiHistoryRows>,
         Kind::ApiFindLoad => call::<beam_wire::message::loads::ApiFindLoad>,
         Kind::ViewErase => call::<view::ViewErase>,
+        Kind::LogScan => call::<log::LogScan>,
         Kind::LogSeal => call::<log::LogSeal>,
         Kind::ViewPlaces => call::<view::ViewPlaces>,
         Kind::LogFollow => call::<log::LogFollow>,

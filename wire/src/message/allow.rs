@@ -178,6 +178,7 @@ mod tests {
         NodeTurn       L V A  - - a
         ApiVitals      - - -  r w a
         LogRepairs     L V A  - - a
+        LogScan        L - -  - - -
         ApiRepairs     - - -  r w a
         ApiReady       - - -  r w a
         ApiSize        - - -  r w a

@@ -138,6 +138,7 @@ kinds! {
     RaftHeartbeat    =  36, 1, Log,                     [Log],            None;
     LogContact       =  40, 3, Log,                     [View, Api],      Some(Admin);
     LogRepairs       = 221, 5, Log,                     [Log, View, Api], Some(Admin);
+    LogScan          = 225, 5, Log,                     [Log],            None;
     LogSeal          = 139, 3, Log,                     [],               Some(Admin);
     LogClock         = 140, 3, Log,                     [Log],            None;
     LogStamps        = 141, 3, Log,                     [Api],            Some(Admin);

@@ -164,3 +164,15 @@ impl Call for LogDiscard {
 pub struct LogSeal;
 
 call!(LogSeal -> LogIndex);
+
+/// Makes a log node read some of its entries, as it would to send them. Returns the index at which
+/// to continue. Fails if the node meets damage, which it then reports in its status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogScan {
+    /// The first index to read, unless it is truncated.
+    pub from: LogIndex,
+    /// The last index to read, which is committed.
+    pub to: LogIndex,
+}
+
+call!(LogScan -> LogIndex);

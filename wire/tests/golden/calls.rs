@@ -518,6 +518,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiKeepAlive => names::<beam_wire::message::open::ApiKeepAlive>(kind),
         Kind::ApiCommit => names::<beam_wire::message::open::ApiCommit>(kind),
         Kind::ApiRollback => names::<beam_wire::message::open::ApiRollback>(kind),
+        Kind::LogScan => {
+            samples.add("one", LogScan { from: LogIndex(1), to: LogIndex(5000) });
+            names::<LogScan>(kind)
+        }
         Kind::LogSeal => {
             samples.add("one", LogSeal);
             samples.add("one", LogIndex(5000));

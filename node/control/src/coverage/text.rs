@@ -87,8 +87,9 @@ impl fmt::Display for Remedy {
             }
             Remedy::Restore => write!(
                 f,
-                "restore a backup (docs/recover/restore.md), or start a node whose disk still has \
-                 the data: a new view would have nothing to bootstrap from"
+                "start a node whose disk still has the data. If a view is `damaged`, the log \
+                 output of its node names the file to put back. Otherwise restore a backup \
+                 (docs/recover/restore.md): a new view would have nothing to bootstrap from"
             ),
         }
     }

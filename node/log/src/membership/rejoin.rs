@@ -23,7 +23,6 @@ use crate::storage::error::StoreError;
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::store::LogStore;
-use beam_control::redundancy::Goal;
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
@@ -184,8 +183,7 @@ impl Rejoin {
     /// only if the others can do without them now.
     async fn archive_outdated(&self) -> Result<(), CallError> {
         let Group { env, options, .. } = &self.group;
-        let (service, goal) = (Service::OutOfService, Goal::Newest);
-        match damage::check_others(env, &self.remote, &options.node, service, goal).await {
+        match damage::permit_deletion(env, &self.remote, &options.node).await {
             Ok(()) => self.archive("outdated", old_files::make_way).await,
             Err(_) => self.archive("outdated", old_files::keep).await,
         }

@@ -3,19 +3,24 @@
 //! Its files may hold the last copy of some entries, which a recovery would need. So it waits until
 //! the cluster [can do without it](beam_control::redundancy), and the log of the leader is sound. A
 //! node that still votes also waits until it is the only one that would be missing.
+//!
+//! The leader may have damage that nobody has found yet. The copy would then never end, and the
+//! vote would be lost. So the leader first reads its whole log.
 
 use beam_control::redundancy::{Goal, LogSurvey, Voters};
 use beam_remote::log::RemoteLog;
-use beam_wire::Name;
 use beam_wire::env::Env;
-use beam_wire::message::log::{LogStatusReply, Member};
+use beam_wire::message::log::{LogScan, LogStatusReply, Member};
 use beam_wire::message::repairs::Action;
 use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{Code, LogIndex, Name};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The pause between two attempts.
 pub const TRY_EVERY: Duration = Duration::from_secs(2);
+/// The time limit of one [`LogScan`].
+const SCAN_WITHIN: Duration = Duration::from_secs(30);
 
 /// Whether a damaged node still takes part in the log.
 #[derive(Clone, Copy, Debug)]
@@ -34,41 +39,82 @@ pub async fn permit_rebuild(
     service: Service<'_>,
     finding: &str,
 ) -> Result<(), String> {
-    // An announcement that is bound to fail would only keep others from leaving.
-    check_others(env, log, me, service, Goal::Newest).await?;
-    // That check may have waited for a quorum, so a pause is looked for only now.
+    if is_planted(Bug::RebuildWithoutMajority) {
+        return Ok(());
+    }
     let reason = format!("its log is damaged: {finding}");
-    let record = log.permit_repair(me, Action::RebuildLog, &reason).await;
-    let record = record.map_err(|withheld| withheld.to_string())?;
-
+    let permit = async || {
+        let record = log.permit_repair(me, Action::RebuildLog, &reason).await;
+        record.map_err(|withheld| withheld.to_string())
+    };
     let announce = |is_leaving| {
         if let Service::InService(flag) = service {
             flag.store(is_leaving, Ordering::SeqCst);
         }
     };
+
+    // A scan or an announcement that is bound to fail would only burden the others.
+    let source = check_others(env, log, me, service, Goal::Newest).await?;
+    permit().await?;
+    source.scan(env, log).await?;
+    // Repairs may have been paused meanwhile.
+    let record = permit().await?;
+
     announce(true);
-    check_others(env, log, me, service, Goal::NewEntry).await.inspect_err(|_| announce(false))?;
+    let confirmed = match check_others(env, log, me, service, Goal::NewEntry).await {
+        Ok(now) if now.leader == source.leader => Ok(()),
+        Ok(_) => Err("the leader has changed".into()),
+        Err(why) => Err(why),
+    };
+    confirmed.inspect_err(|_| announce(false))?;
     log.record_repair(record).await;
     Ok(())
 }
 
-/// Succeeds if the other voters can do without this node, and without its files.
-pub(crate) async fn check_others(
+/// Succeeds if the other voters can do without the files of a node that has no vote now.
+pub(crate) async fn permit_deletion(env: &Env, log: &RemoteLog, me: &Name) -> Result<(), String> {
+    let source = check_others(env, log, me, Service::OutOfService, Goal::Newest).await?;
+    source.scan(env, log).await
+}
+
+/// The log that a rebuilt node would copy.
+struct Source {
+    leader: Name,
+    committed: LogIndex,
+}
+
+impl Source {
+    /// Succeeds if the leader can read all its entries.
+    async fn scan(&self, env: &Env, log: &RemoteLog) -> Result<(), String> {
+        let mut call = LogScan { from: LogIndex(0), to: self.committed };
+        while call.from <= call.to {
+            match log.scan(&self.leader, &call, env.now() + SCAN_WITHIN).await {
+                Ok(next) => call.from = next,
+                // A leader of 0.3.0.
+                Err(error) if error.code == Code::UnknownKind => break,
+                Err(error) => return Err(format!("{} cannot read its log: {error}", self.leader)),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Succeeds if the other voters can do without this node, as far as they know.
+async fn check_others(
     env: &Env,
     log: &RemoteLog,
     me: &Name,
     service: Service<'_>,
     goal: Goal,
-) -> Result<(), String> {
-    if is_planted(Bug::RebuildWithoutMajority) {
-        return Ok(());
-    }
+) -> Result<Source, String> {
     let goal = goal.take(env, log).await.map_err(|error| error.message)?;
     let survey = LogSurvey::take(env, log, Some(goal)).await;
-    decide(me, service, survey.voters().ok_or("no other log node responds")?)
+    let leader = decide(me, service, survey.voters().ok_or("no other log node responds")?)?;
+    Ok(Source { leader, committed: goal.index })
 }
 
-fn decide(me: &Name, service: Service<'_>, voters: Voters<'_>) -> Result<(), String> {
+/// Returns the leader.
+fn decide(me: &Name, service: Service<'_>, voters: Voters<'_>) -> Result<Name, String> {
     let leader = voters.leader().ok_or("the other log nodes have no leader")?;
     if leader.info.members.iter().all(|member| member.node != *me) {
         return Err("it is not a member of their log".into());
@@ -89,7 +135,7 @@ fn decide(me: &Name, service: Service<'_>, voters: Voters<'_>) -> Result<(), Str
     if votes && others.any(|voter| voters.check(voter).is_err() || comes_first(voter)) {
         return Err("another voter is missing, or is repaired first".into());
     }
-    Ok(())
+    Ok(leader.info.node.clone())
 }
 
 #[cfg(test)]

@@ -4,14 +4,13 @@
 //! only those that a checksummed order names. So the files of a recovery, and those of
 //! `beam log rebuild`, stay until an operator deletes them.
 
-use super::damage::{Service, check_others};
+use super::damage::permit_deletion;
 use super::rebuild::unused_prefix;
 use crate::consensus::group::Group;
 use crate::storage::error::StoreError;
 use crate::storage::free_space::room;
 use crate::storage::marker_file::MarkerFile;
 use crate::storage::store::LogStore;
-use beam_control::redundancy::Goal;
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
@@ -54,6 +53,7 @@ fn ordered(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
 fn delete(disk: &dyn Disk) -> Result<(), StoreError> {
     for name in ordered(disk)? {
         disk.remove(&name)?;
+        tracing::info!("{name} of a former log is deleted");
     }
     keep(disk)
 }
@@ -85,11 +85,11 @@ pub(crate) async fn free_when_short(
             }
             let has_whole_log = group.is_voter() && store.damage().is_none();
             if !has_whole_log {
-                check_others(env, &log, &options.node, Service::OutOfService, Goal::Newest).await?;
+                permit_deletion(env, &log, &options.node).await?;
             }
             let files = disk.clone();
             env.blocking(move || delete(&*files)).await.map_err(|e| e.to_string())?;
-            tracing::warn!("the disk is short of room, so these are deleted: {}", names.join(", "));
+            tracing::warn!("the disk is short of room, so the files of the former log are deleted");
             Ok::<(), String>(())
         };
         if let Err(why) = freeing.await {

@@ -7,10 +7,9 @@ use rustix::io::Errno;
 use std::io;
 
 /// The remedy for damaged files.
-pub(crate) const REBUILDS_ITSELF: &str = "This node sets its files aside and copies the log by \
-    itself while the other voters are a sound majority, as `beam log rebuild --data DIR` does on a \
-    stopped node (`beam log verify` lists all damage). Otherwise see \"A log node reports damage\" \
-    in docs/recover/recovery.md";
+pub(crate) const REBUILDS_ITSELF: &str = "Put the file back if you have it. Beside a sound \
+    majority of other voters, the node does `beam log rebuild` by itself. See \"A log node reports \
+    damage\" in docs/recover/recovery.md";
 
 /// Why a log does not open, or can no longer be used.
 #[derive(Debug, thiserror::Error)]

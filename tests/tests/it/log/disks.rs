@@ -2,6 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};
+use beam_disk::Disk;
 use beam_disk::sim::{Loss, SimDisk};
 use beam_log::recovery::rebuild::rebuild;
 use beam_remote::log::RemoteLog;
@@ -415,6 +416,54 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
             [""; 0],
             "the damaged entry is truncated"
         );
+    });
+}
+
+/// Nobody could send that entry to the rebuilt node, which would never vote again.
+#[test]
+fn a_damaged_voter_keeps_its_log_if_the_others_have_damage_that_nobody_has_found() {
+    SimWorld::run(68, |world| async move {
+        let mut cluster = cluster_with_small_segments(&world);
+        cluster.start_all().await;
+        let client = cluster.client("or");
+        let last =
+            client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
+        let hosts = ["log-va", "log-or", "log-ie"];
+        for host in hosts {
+            cluster.wait_until_committed(host, last.index).await;
+            rot(&cluster.machines[host].disk);
+        }
+
+        // Only this node scans.
+        cluster.kill("log-ie", Loss::Unsynced);
+        cluster.options.store.scan_every = ms(5000);
+        cluster.start("log-ie").await;
+        cluster.env.sleep(ms(60_000)).await;
+
+        for host in hosts {
+            let status = client.status(&name(host), cluster.deadline_in(5)).await.unwrap();
+            assert!(status.has(&beam_wire::Problem::DamagedSegment), "{host}: {status:?}");
+            assert!(!cluster.machines[host].has_rejoin_marker(), "{host}");
+        }
+        client.append(vec!["after".into()], cluster.deadline_in(10)).await.unwrap();
+    });
+}
+
+#[test]
+fn a_voter_starts_without_its_first_segment_and_keeps_the_quorum() {
+    SimWorld::run(69, |world| async move {
+        let mut cluster = cluster_with_small_segments(&world);
+        cluster.start_all().await;
+        let client = cluster.client("or");
+        let last =
+            client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
+        cluster.wait_until_committed("log-ie", last.index).await;
+
+        cluster.stop("log-ie").await;
+        cluster.kill("log-va", Loss::Unsynced);
+        cluster.machines["log-ie"].disk.remove("segment-000000000000").unwrap();
+        cluster.start("log-ie").await;
+        client.append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap();
     });
 }
 

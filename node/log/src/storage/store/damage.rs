@@ -28,7 +28,7 @@ pub(super) struct Unreadable(pub StoreError);
 impl Damage {
     pub fn warning(&self) -> Complaint {
         let message = format!(
-            "{SCAN_FOUND_DAMAGE} in {}. This node still votes, and other nodes serve these \
+            "{SCAN_FOUND_DAMAGE} in {}. This node still votes, but cannot serve these \
              entries. {REBUILDS_ITSELF}",
             self.finding
         );

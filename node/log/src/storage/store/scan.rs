@@ -12,9 +12,12 @@ use super::LogStore;
 use crate::storage::error::StoreError;
 use crate::storage::free_space::SpaceStatus;
 use crate::storage::read_budget::ReadBudget;
+use std::io;
 use std::time::Duration;
 
 const SLICE_BYTES: usize = 1 << 20;
+/// The slices of one call of [`LogStore::scan_now`].
+const SLICES_AT_ONCE: usize = 16;
 /// The pause after each slice, so that a scan reads at most 20 MiB a second.
 const SLICE_PAUSE: Duration = Duration::from_millis(50);
 /// A scan waits no longer for the last segment to be sealed, and then reads the others.
@@ -52,8 +55,7 @@ impl LogStore {
         if !is_sealed {
             tracing::warn!("a scan skips the last segment of the log, which could not be sealed");
         }
-        let first_unsealed = self.shared.state().segments.last().map_or(0, |s| s.record.first);
-        let end = first_unsealed.min(committed + 1);
+        let end = self.first_unsealed().min(committed + 1);
 
         let mut next = 0;
         while next < end && !self.has_ended() {
@@ -75,6 +77,32 @@ impl LogStore {
                 }
             }
         }
+    }
+
+    /// Reads some committed entries within `from..=to` at once, those of sealed segments from the
+    /// disk. Returns the index at which to continue.
+    pub(crate) async fn scan_now(&self, from: u64, to: u64) -> io::Result<u64> {
+        let end = self.first_unsealed().min(to.saturating_add(1));
+        if from >= end {
+            let from = from.max(self.state().first);
+            let entries = self.entries(from, to, SLICES_AT_ONCE * SLICE_BYTES).await?;
+            return Ok(entries.last().map_or(to, |entry| entry.log_id.index).saturating_add(1));
+        }
+
+        let mut next = from;
+        for _ in 0..SLICES_AT_ONCE {
+            next = self.scan_slice(next, end).await.map_err(|error| {
+                if error.is_unreadable() {
+                    self.note_damage(next.max(self.state().first), error.finding());
+                }
+                io::Error::other(error.finding())
+            })?;
+        }
+        Ok(next)
+    }
+
+    fn first_unsealed(&self) -> u64 {
+        self.shared.state().segments.last().map_or(0, |segment| segment.record.first)
     }
 
     /// Reads some of the entries within `from..end`. Returns the index at which the scan continues.
