@@ -70,7 +70,7 @@ fn check_for(
     if status.has(&Problem::DamagedLog) || status.has(&Problem::FailingLogDisk) {
         return Err(Shortfall::OutOfService);
     }
-    if status.full && work == Work::Writes && !is_planted(Bug::FullVoterCounts) {
+    if status.full && work == Work::Writes {
         return Err(Shortfall::Full);
     }
     if status.has(&Problem::Leaving) {
@@ -139,6 +139,9 @@ impl<'a> Voters<'a> {
     /// The first reason why it does not.
     pub fn check(&self, voter: &Member) -> Result<(), Shortfall> {
         let status = self.status(&voter.node);
+        if is_planted(Bug::FullVoterCounts) && status.is_some_and(|status| status.full) {
+            return Ok(());
+        }
         let epoch = status.and_then(|status| status.info.epoch);
         if epoch.is_some() && epoch != self.authority.info.epoch {
             return Err(Shortfall::LostLog);

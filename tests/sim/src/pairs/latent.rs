@@ -5,11 +5,12 @@ use crate::check::cluster::compare_views;
 use crate::scenario::{Kind, LARGE_RESERVE_BYTES, LogSetup, Trigger};
 use crate::site::network::{Disturbance, Effect, addresses, towards};
 use crate::site::{Hold, Machine, names};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use beam_disk::sim::{Loss, SimDisk};
 use beam_wire::Role;
 use beam_wire::env::Env;
 use beam_wire::env::sim::Bottleneck;
+use beam_wire::message::repairs::Action;
 use beam_wire::message::view::Served;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -201,8 +202,12 @@ impl<'a> Pair<'a> {
         Ok(disk)
     }
 
-    /// Lets a few syncs of the repaired machines fail, each after their files have grown.
-    pub(super) async fn beside_failing_syncs<T>(&self, repair: impl Future<Output = T>) -> T {
+    /// Lets a few syncs of the repaired machines fail, each after their files have grown. A view
+    /// scans its copy, and would hide a bad one by copying again.
+    pub(super) async fn beside_failing_syncs(
+        &self,
+        repair: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
         let Pair { site, chance, .. } = self;
         let machines = self.repaired_machines();
         let names = machines.iter().map(|machine| machine.name.clone());
@@ -215,6 +220,12 @@ impl<'a> Pair<'a> {
         let used_bytes = || disks().iter().map(SimDisk::used).sum::<u64>();
         let tick = || site.env.sleep(Duration::from_millis(2));
 
+        let count_rebuilds = async || {
+            let records = site.operator.log.repairs().await.records;
+            records.iter().filter(|record| record.action == Action::RebuildView).count()
+        };
+
+        let mut rebuilds_before = None;
         let failing = async {
             for _ in 0..1 + chance.below(2) {
                 let growth_bytes = chance.scaled(2000..=20_000);
@@ -227,11 +238,20 @@ impl<'a> Pair<'a> {
                 while !failing.has_failed() {
                     tick().await;
                 }
+                drop(failing);
                 self.note("a sync has failed, and its pages stay cached");
+                rebuilds_before = rebuilds_before.or(Some(count_rebuilds().await));
             }
             std::future::pending().await
         };
-        tokio::select! { biased; repaired = repair => repaired, never = failing => never }
+        tokio::select! { biased; repaired = repair => repaired, never = failing => never }?;
+
+        if let Some(before) = rebuilds_before {
+            // The scan of the copy has ended by then.
+            site.env.sleep(NOTICED_AFTER).await;
+            ensure!(count_rebuilds().await == before, "a view has accepted a damaged copy");
+        }
+        Ok(())
     }
 
     /// Cuts the power of the machines whose syncs have failed. Their repair has ended, so they must

@@ -173,12 +173,16 @@ impl<'a> Pair<'a> {
         for seed in 1..4 {
             version = self.insert(seed).await?;
         }
-        let oldest_checkpoint = || {
-            let views = self.site.machines().into_iter().flat_map(|machine| views_of(&machine));
-            views.map(|view| view.checkpoint.min(view.durable)).min()
+        // A restart goes back to an earlier checkpoint if the newest one is not durable.
+        let is_saved = |view: &ViewStatusReply| {
+            version.index < view.checkpoint && view.checkpoint <= view.durable
         };
-        let is_saved = || oldest_checkpoint() > Some(version.index);
-        self.until("all views have saved their facts", is_saved).await?;
+        for machine in self.site.machines() {
+            self.until("all views have saved their facts", || {
+                views_of(&machine).iter().all(is_saved)
+            })
+            .await?;
+        }
         operator.log.discard(version.epoch, version.index, env.now() + WRITTEN_WITHIN).await?;
         let is_truncated =
             |voter: &Rc<Machine>| log_of(voter).is_some_and(|log| log.first >= version.index);
