@@ -201,7 +201,8 @@ drill_full_views() {
     beam_in va database create tenant >/dev/null
     beam_in va load --database tenant tenant.nt >/dev/null
     while beam_in va database copy tenant "copy$((++copy))" &>refusal; do ((copy < 8)) || fail "no copy is refused"; done
-    prints 'too full.*drop a graph or a database' cat refusal
+    # The copy first meets the end of the room or its share of that, depending on when the views have reported.
+    prints 'too full.*drop a graph or a database|the rest of the disks is kept for others' cat refusal
     echo "   copy $copy is refused, and a view has $(mib_in data/va-1) of 64 MiB"
 
     prints 30000 beam_in or query --database tenant 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
