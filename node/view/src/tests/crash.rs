@@ -316,3 +316,20 @@ async fn an_older_manifest_costs_no_file_until_the_log_has_the_next_entry() {
     applier.apply(&run(&story.model.entries, applier.next(), RUNS[0])).unwrap();
     assert!(story.files().iter().all(|file| !newer_files.contains(file)));
 }
+
+#[tokio::test]
+async fn an_erasure_ends_only_when_the_files_that_a_crash_has_left_are_gone() {
+    let story = Story::new(1);
+    let (store, mut applier) = story.open().unwrap();
+    story.follow(&store, &mut applier).unwrap();
+    store.begin_erasure(LogIndex(LENGTH)).unwrap();
+    store.persist().unwrap();
+    drop((store, applier));
+    let left = "00000999.segment".to_owned();
+    story.disk.create(&left).unwrap();
+
+    let store = story.open_store().unwrap();
+    assert!(story.files().contains(&left));
+    store.finish_erasure(LogIndex(LENGTH)).unwrap();
+    assert!(!story.files().contains(&left));
+}

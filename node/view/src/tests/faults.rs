@@ -72,7 +72,13 @@ fn only_an_intact_order_deletes_a_view() {
     read().unwrap();
     assert!(!order.exists());
 
+    // A full disk has no room for a second order.
     Store::discard(directory.path()).unwrap();
+    let inode = || std::os::unix::fs::MetadataExt::ino(&order.metadata().unwrap());
+    let first = inode();
+    Store::discard(directory.path()).unwrap();
+    assert_eq!(inode(), first);
+
     let (store, _) = open(directory.path(), &serves, 7);
     assert_eq!((store.progress().applied, order.exists()), (LogIndex(0), false));
 }
