@@ -67,7 +67,7 @@ impl Story {
         Ok(())
     }
 
-    /// Reopens the view: it is whole, and continues to the end. A further entry removes other files.
+    /// Reopens the view: it is whole, and continues to the end. An entry removes other files.
     fn recovers(&mut self) {
         let (store, mut applier) = self.open().unwrap();
         let gets_next_entry = store.progress().applied.0 < LENGTH;
