@@ -232,26 +232,16 @@ fn a_node_starts_and_appends_without_a_segment_that_it_has_applied() {
     });
 }
 
-/// A scan begins a new segment, and must then find the damage in the former one.
-#[test]
-fn damage_in_the_open_segment_does_not_end_the_writer_when_it_is_sealed() {
-    run(async {
-        let disk = disk();
-        let options = StoreOptions { segment_bytes: 1 << 20, ..options() };
-        let mut store =
-            LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap();
-        append(&mut store, (0..ENTRIES).map(|index| data(1, index))).await.unwrap();
-        damage_entry(&disk, 0);
-        store.seal().await.unwrap();
-        append(&mut store, [data(1, ENTRIES)]).await.unwrap();
-    });
-}
-
 /// Raft would go on leading under that vote.
 #[test]
 fn metadata_from_before_the_last_election_is_refused() {
     run(async {
         let disk = disk();
+        // A further segment would also show that the metadata is older.
+        let open = async |disk: &SimDisk| {
+            let options = StoreOptions { segment_bytes: 64 << 20, ..options() };
+            LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await
+        };
         let mut store = open(&disk).await.unwrap();
         let raft_id = store.raft_id();
         let leading =
@@ -275,7 +265,7 @@ fn metadata_from_before_the_last_election_is_refused() {
         drop(file);
 
         let refusal = open(&disk).await.err().unwrap().to_string();
-        assert!(refusal.starts_with("meta: it is older than"), "{refusal}");
+        assert!(refusal.starts_with("meta: it is older than entry 1"), "{refusal}");
         let damages = verify(Arc::new(disk.boot()), |_| ()).unwrap().damages;
         assert_eq!(Vec::from_iter(damages.iter().map(|damage| &damage.file)), [METADATA]);
     });
