@@ -2,15 +2,20 @@
 //! it.
 
 use beam_wire::env::files::{self, Writers};
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 /// Creates a directory, with its parents, for its owner only. An existing one keeps its
 /// permissions.
 pub fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// As [`File::create`], for its owner only. An existing file keeps its permissions.
+pub fn create_file(path: &Path) -> io::Result<File> {
+    File::options().write(true).create(true).truncate(true).mode(files::PRIVATE).open(path)
 }
 
 /// Replaces a file by one for its owner only, atomically and durably.

@@ -8,6 +8,7 @@ mod databases;
 mod fail_over;
 mod formats;
 mod jobs;
+mod private;
 mod recover;
 mod restore;
 

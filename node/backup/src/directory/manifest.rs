@@ -1,5 +1,6 @@
 //! `manifest.json`, which lists the files of a backup.
 
+use beam_disk::private;
 use beam_wire::env::files::{self, Writers};
 use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, LogIndex, Name, Version};
@@ -7,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// The newest format that this version reads. It differs from format 1 only in having entries about
@@ -209,7 +211,7 @@ pub(super) fn write_sealed<M: Serialize>(
     let text = serde_json::to_string_pretty(&sealed).expect("our structs serialize");
     sync_directory(directory)?;
     let path = directory.join(MANIFEST);
-    at(&path, files::replace(&path, text.as_bytes(), files::ORDINARY, Writers::One))
+    at(&path, files::replace(&path, text.as_bytes(), files::PRIVATE, Writers::One))
 }
 
 fn hash(manifest: &impl Serialize) -> String {
@@ -219,7 +221,7 @@ fn hash(manifest: &impl Serialize) -> String {
 
 /// Writes and syncs a file.
 pub(super) fn write_file(path: &Path, bytes: &[u8]) -> Result<(), ManifestError> {
-    let mut file = at(path, File::create(path))?;
+    let mut file = at(path, private::create_file(path))?;
     at(path, file.write_all(bytes))?;
     at(path, file.sync_all())
 }
@@ -239,8 +241,15 @@ impl Locked {
     /// Locks the directory.
     pub fn take(directory: &Path) -> Result<Locked, ManifestError> {
         let path = directory.join(LOCK);
-        let lock =
-            at(&path, OpenOptions::new().create(true).truncate(false).write(true).open(&path))?;
+        let lock = at(
+            &path,
+            OpenOptions::new()
+                .create(true)
+                .truncate(false)
+                .write(true)
+                .mode(files::PRIVATE)
+                .open(&path),
+        )?;
         match lock.try_lock() {
             Ok(()) => Ok(Locked { _lock: lock }),
             Err(TryLockError::WouldBlock) => {

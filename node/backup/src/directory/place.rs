@@ -39,7 +39,7 @@ pub fn log_of(directory: &Path) -> Result<Option<LogIdentity>, ManifestError> {
 pub fn save(directory: &Path, place: &Place) -> Result<(), ManifestError> {
     let text = serde_json::to_string_pretty(place).expect("our structs serialize");
     let path = directory.join(FILE);
-    at(&path, files::replace(&path, text.as_bytes(), files::ORDINARY, Writers::One))
+    at(&path, files::replace(&path, text.as_bytes(), files::PRIVATE, Writers::One))
 }
 
 fn load(directory: &Path) -> Result<Option<Place>, ManifestError> {

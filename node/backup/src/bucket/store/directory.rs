@@ -5,7 +5,7 @@ use super::delete_from;
 use super::failure::{failure, read_failure};
 use crate::bucket::{Listed, Objects, Page, RequestError, Sent};
 use beam_disk::{private, uncached};
-use beam_wire::env::off_network;
+use beam_wire::env::{files, off_network};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -15,6 +15,9 @@ use object_store::path::Path;
 use object_store::{
     GetOptions, GetRange, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt,
 };
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 pub struct Directory(pub PathBuf);
@@ -22,6 +25,19 @@ pub struct Directory(pub PathBuf);
 impl Directory {
     fn files(&self) -> Result<LocalFileSystem, RequestError> {
         Ok(LocalFileSystem::new_with_prefix(&self.0).map_err(failure)?.with_fsync(true))
+    }
+
+    /// Keeps others out of the folder of an object, which is created with the mode of the umask.
+    /// The directory itself may be a mount point that has other files, too.
+    fn prepare_folder(&self, name: &str) -> io::Result<()> {
+        let object = self.0.join(name);
+        let folder = files::directory_of(&object);
+        let depth = name.matches('/').count();
+        if folder.is_dir() {
+            return if depth > 0 { private::close_directory(folder) } else { Ok(()) };
+        }
+        private::create_directory(folder)?;
+        folder.ancestors().skip(1).take(depth).try_for_each(files::sync_directory)
     }
 }
 
@@ -33,13 +49,16 @@ impl Objects for Directory {
         sent: Sent,
     ) -> BoxFuture<'a, Result<(), RequestError>> {
         Box::pin(async move {
-            if !self.0.is_dir() {
-                private::create_directory(&self.0)
-                    .map_err(|why| RequestError::Refused(why.to_string()))?;
-            }
+            let refused = |why: io::Error| RequestError::Refused(why.to_string());
+            off_network(|| self.prepare_folder(name)).map_err(refused)?;
             // The file system takes all bytes at once, and may need long to sync them.
             sent.add(bytes.len());
-            self.files()?.put(&name.into(), bytes.into()).await.map(drop).map_err(failure)
+            self.files()?.put(&name.into(), bytes.into()).await.map_err(failure)?;
+            match fs::set_permissions(self.0.join(name), Permissions::from_mode(files::PRIVATE)) {
+                // Another process may have pruned it.
+                Err(why) if why.kind() != io::ErrorKind::NotFound => Err(refused(why)),
+                _ => Ok(()),
+            }
         })
     }
 

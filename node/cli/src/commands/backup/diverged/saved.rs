@@ -9,7 +9,7 @@ use beam_wire::database::{Database, DatabaseId};
 use beam_wire::{LogIndex, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 
@@ -109,8 +109,8 @@ pub async fn save(
             databases.push(change.clone());
             continue;
         };
-        let file =
-            File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
+        let file = private::create_file(&path)
+            .with_context(|| format!("cannot write {}", path.display()))?;
         match write_patch(
             &client.database(name.as_str()),
             *created,
