@@ -237,6 +237,23 @@ fn flip(log: &Path, words: &[u8]) -> PathBuf {
 }
 
 #[test]
+fn the_log_is_not_truncated_beyond_what_the_last_view_needs_to_restart() {
+    let mut cluster = Cluster::start();
+    for number in 0..3 {
+        succeeds(
+            &cluster.beam(&["update", &format!("INSERT DATA {{ <urn:a> <urn:p> {number} }}")]),
+        );
+    }
+    let before = count(&cluster);
+    fails(&cluster.beam(&["log", "truncate", "5"]), 1, &["to restart", "--force"]);
+
+    cluster.kill();
+    cluster.run();
+    assert_eq!(count(&cluster), before);
+    succeeds(&cluster.beam(&["log", "truncate", "5", "--force"]));
+}
+
+#[test]
 fn a_topology_with_a_mistake_is_refused_with_line_and_suggestion() {
     let home = Home::empty(BEAM).unwrap();
     let wrong = to_toml(&topology()).unwrap().replace("preferred = ", "prefered = ");

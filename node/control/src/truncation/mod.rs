@@ -321,6 +321,13 @@ pub fn decide<'a>(
     Some(Truncation { first, bytes, before: is_worth_it.then_some(before), retained_for, despite })
 }
 
+/// The highest index before which the log can be truncated, so that each range keeps a view that
+/// can restart. Returns none if some range has no such view among those that respond.
+pub fn last_copy_needs(views: &[ViewReport<'_>], log: &LogInfoReply) -> Option<LogIndex> {
+    let replicas = Vec::from_iter(views.iter().filter_map(|view| DurableView::of(view, log)));
+    replicated_before(&replicas, 1, false).ok()
+}
+
 /// The first entry that each responding member of the log lacks, lowest first. The log does not
 /// wait for members that do not respond.
 fn lacking<'a>(log: &LogInfoReply, nodes: &[&'a LogInfoReply]) -> Vec<(LogIndex, &'a Name)> {

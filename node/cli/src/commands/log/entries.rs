@@ -1,14 +1,18 @@
 //! `beam log read`, `append` and `truncate`: the entries of the log.
 
-use crate::client::connection::Connection;
+use super::info;
+use crate::client::connection::{Connection, topology_at};
 use crate::options::report::Report;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
+use beam_control::truncation::last_copy_needs;
+use beam_remote::view::RemoteViews;
 use beam_wire::LogIndex;
 use beam_wire::command::Release;
 use beam_wire::command::{Command as Entry, Stamp};
 use beam_wire::database::{Envelope, Erasure};
 use beam_wire::message::log;
 use bytes::Bytes;
+use futures::future::{join, join_all};
 use serde_json::{Value, json};
 use std::io::Read;
 
@@ -174,7 +178,15 @@ pub async fn append(body: String, report: Report, connection: Connection) -> Res
     Ok(())
 }
 
-pub async fn truncate(before: u64, report: Report, connection: Connection) -> Result<()> {
+pub async fn truncate(
+    before: u64,
+    force: bool,
+    report: Report,
+    connection: Connection,
+) -> Result<()> {
+    if !force {
+        check_views_can_restart(LogIndex(before), &connection).await?;
+    }
     let (log, env) = connection.open_log().await?;
     let deadline = env.now() + connection.limit();
     let epoch = log.tail(false, deadline).await?.epoch;
@@ -185,4 +197,27 @@ pub async fn truncate(before: u64, report: Report, connection: Connection) -> Re
     ));
     report.document(json!({ "truncated_before": before, "committed": version.to_string() }));
     Ok(())
+}
+
+/// A view that restarts replays the entries since its last checkpoint.
+async fn check_views_can_restart(before: LogIndex, connection: &Connection) -> Result<()> {
+    let (peers, directory, log, env) = connection.open_nodes().await?;
+    let near = connection.near(&topology_at(&connection.topology)?)?;
+    let views = RemoteViews::start(&env, peers, directory, near);
+    let deadline = env.now() + connection.limit();
+    let nodes = log.nodes();
+    let asked = join_all(nodes.iter().map(|at| log.info(&at.node, deadline)));
+    let (infos, ()) = join(asked, info::await_views(&env, &views)).await;
+    let newest = infos.into_iter().flatten().max_by_key(|info| (info.epoch, info.committed));
+    let newest = newest.context("no log node responds")?;
+
+    let why = match last_copy_needs(&info::reports(&views.all()), &newest) {
+        _ if before <= newest.first => return Ok(()),
+        Some(needed) if before <= needed => return Ok(()),
+        Some(needed) => {
+            format!("a view needs the entries from {needed} on to restart: name at most that index")
+        }
+        None => "some partition has no view that responds with its data: start one".into(),
+    };
+    bail!("{why}. With --force, you may have to restore a backup. Nothing was truncated")
 }

@@ -9,9 +9,12 @@ use beam_fanout::Fanout;
 use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
+use beam_wire::message::view::ViewStatusReply;
+use beam_wire::quic::NodeAddress;
 use beam_wire::{CallError, LogIndex, Name};
 use comfy_table::{Table, presets};
 use serde_json::json;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long views may take to report their state.
@@ -85,7 +88,7 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
 }
 
 /// Waits until every view has reported its state, or time is up.
-async fn await_views(env: &Env, views: &RemoteViews) {
+pub(super) async fn await_views(env: &Env, views: &RemoteViews) {
     let until = env.now() + VIEWS_TIMEOUT;
     loop {
         let changed = views.changed();
@@ -104,16 +107,19 @@ fn truncation(
     infos: &[Result<LogInfoReply, CallError>],
 ) -> Option<(Truncation, TruncateOptions)> {
     let views = views.all();
-    let reports = views.iter().filter_map(|(address, status)| {
-        Some(ViewReport {
-            node: &address.node,
-            datacenter: &address.datacenter,
-            status: status.as_ref().ok()?,
-        })
-    });
     let options = options.with(views.iter().map(|(address, _)| &address.datacenter));
-    let truncation = decide(&options, &reports.collect::<Vec<_>>(), infos.iter().flatten())?;
+    let truncation = decide(&options, &reports(&views), infos.iter().flatten())?;
     Some((truncation, options))
+}
+
+/// The views that respond.
+pub(super) fn reports(
+    views: &[(NodeAddress, Result<Arc<ViewStatusReply>, CallError>)],
+) -> Vec<ViewReport<'_>> {
+    let reports = views.iter().filter_map(|(NodeAddress { node, datacenter, .. }, status)| {
+        Some(ViewReport { node, datacenter, status: status.as_ref().ok()? })
+    });
+    reports.collect()
 }
 
 fn text(index: Option<LogIndex>) -> String {

@@ -146,6 +146,9 @@ enum Command {
         /// The lowest index to keep
         #[arg(value_name = "INDEX")]
         before: u64,
+        /// Truncate also entries that the last view of a partition needs
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         report: Report,
         #[command(flatten)]
@@ -194,8 +197,8 @@ pub fn run(args: Args) -> Result<()> {
             Command::Append { body, report, connection } => {
                 entries::append(body, report, connection).await
             }
-            Command::Truncate { before, report, connection } => {
-                entries::truncate(before, report, connection).await
+            Command::Truncate { before, force, report, connection } => {
+                entries::truncate(before, force, report, connection).await
             }
         }
     })
