@@ -68,7 +68,16 @@ pub enum Mode {
     /// The facts of the graph stay.
     Add,
     /// The facts of the graph are deleted in the same transaction.
-    Replace,
+    Replace(IfEmpty),
+}
+
+/// What becomes of a graph that is replaced by files without facts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum IfEmpty {
+    /// The load fails: the program that has written the files may have failed, too.
+    Refuse,
+    /// The graph becomes empty.
+    Clear,
 }
 
 /// Where a load or a follower begins.

@@ -21,7 +21,7 @@ pub mod whole;
 
 pub use batched::Load;
 pub use job::{
-    HOW_TO_SKIP, Job, Mode, Observer, Reading, Settings, Start, Summary, name_in_history,
+    HOW_TO_SKIP, IfEmpty, Job, Mode, Observer, Reading, Settings, Start, Summary, name_in_history,
 };
 pub use numbers::Numbers;
 pub use pipeline::load;

@@ -1,6 +1,7 @@
 //! Makes a graph what files say, or adds their facts, in one transaction: readers see the old facts
 //! or the new ones, never a mixture.
 
+use crate::job::IfEmpty;
 use beam_rdf::read::{Progress, Quad, Quads, ReadError};
 use beam_rdf::write::text;
 use beam_wire::Term;
@@ -41,14 +42,14 @@ pub struct ReadFile {
 enum Graphs {
     Any,
     /// Only those of the graph that is replaced; `None` is the default graph.
-    Replaced(Option<Term>),
+    Replaced(Option<Term>, IfEmpty),
 }
 
 impl Graphs {
     fn includes(&self, graph: &Option<Term>) -> bool {
         match self {
             Graphs::Any => true,
-            Graphs::Replaced(replaced) => replaced == graph,
+            Graphs::Replaced(replaced, _) => replaced == graph,
         }
     }
 }
@@ -59,10 +60,10 @@ pub enum ReplaceError<E> {
     /// A file is invalid.
     #[error("{0}; nothing was changed")]
     Read(#[from] ReadError),
-    /// No fact was read, but the files do not say that the graph is empty.
+    /// No fact was read, and the graph may not become empty.
     #[error(
         "the files have no valid fact; nothing was changed. To empty the graph, replace it by an \
-         empty .nt file"
+         empty file with --allow-empty"
     )]
     NoFacts,
     /// The transaction failed.
@@ -75,16 +76,17 @@ pub enum ReplaceError<E> {
 /// changed.
 ///
 /// # Errors
-/// If a file is invalid or has facts of another graph, no fact is left of files that are not empty,
-/// or the transaction fails.
+/// If a file is invalid or has facts of another graph, or the transaction fails. Also if no fact is
+/// read, unless the files are empty and that is allowed.
 pub async fn replace<B: Bulk>(
     mut bulk: B,
     graph: Option<Term>,
+    if_empty: IfEmpty,
     files: impl IntoIterator<Item = Result<Quads, ReadError>>,
     skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
 ) -> Result<(Vec<ReadFile>, B::Commit), ReplaceError<B::Error>> {
     bulk.clear(graph.clone()).await.map_err(ReplaceError::Write)?;
-    commit_files(bulk, Graphs::Replaced(graph), files, skip_invalid).await
+    commit_files(bulk, Graphs::Replaced(graph, if_empty), files, skip_invalid).await
 }
 
 /// As [`replace`], but deletes nothing, and takes facts of any graph.
@@ -106,7 +108,7 @@ async fn commit_files<B: Bulk>(
     mut skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
 ) -> Result<(Vec<ReadFile>, B::Commit), ReplaceError<B::Error>> {
     let mut read = Vec::new();
-    let mut may_be_empty = true;
+    let mut may_be_empty = matches!(graphs, Graphs::Replaced(_, IfEmpty::Clear));
     for file in files {
         let mut file = file?;
         let name_of_file = file.file().to_owned();
@@ -201,7 +203,7 @@ mod tests {
             ("<x:b> <x:p> \"3\" <x:g> .\noops", "data:2:1"),
             ("<x:b> <x:p> \"3\" .", "default graph"),
         ] {
-            let error = replace(begin(), graph.clone(), [Ok(file(text))], Err)
+            let error = replace(begin(), graph.clone(), IfEmpty::Clear, [Ok(file(text))], Err)
                 .await
                 .err()
                 .unwrap()
@@ -212,11 +214,15 @@ mod tests {
         let context =
             read(Cursor::new(r#"{"@context": {}}"#), "context", Format::JsonLd, 1).unwrap();
         for without_facts in [file("<html>Not found</html>"), context] {
-            let refused = replace(begin(), graph.clone(), [Ok(without_facts)], |_| Ok(())).await;
+            let refused =
+                replace(begin(), graph.clone(), IfEmpty::Clear, [Ok(without_facts)], |_| Ok(()))
+                    .await;
             assert!(matches!(refused, Err(ReplaceError::NoFacts)) && *database.borrow() == old);
         }
         let files = [file("<x:b> <x:p> \"3\" <x:g> .\noops"), file("<x:b> <x:p> \"4\" <x:g> .")];
-        let (read, ()) = replace(begin(), graph.clone(), files.map(Ok), |_| Ok(())).await.unwrap();
+        let (read, ()) = replace(begin(), graph.clone(), IfEmpty::Clear, files.map(Ok), |_| Ok(()))
+            .await
+            .unwrap();
         assert_eq!(Vec::from_iter(read.iter().map(|file| file.facts)), [1, 1]);
         let new: Vec<(Option<Term>, Term)> = database
             .borrow()

@@ -54,8 +54,8 @@ where
 
     observer.begin_step("sending", None);
     let (sent, verb) = match job.settings.mode {
-        Mode::Replace => (
-            replace(bulk, reading.options.graph.clone(), files, skip).await,
+        Mode::Replace(if_empty) => (
+            replace(bulk, reading.options.graph.clone(), if_empty, files, skip).await,
             "replaced the graph by",
         ),
         Mode::Add => (add(bulk, files, skip).await, verb),
@@ -88,7 +88,7 @@ where
 /// Whether a load is one transaction. One that begins while no view answers goes in batches, which
 /// can wait for the cluster.
 pub(crate) async fn is_needed(job: &Job, client: &Client) -> bool {
-    if job.settings.mode == Mode::Replace {
+    if job.settings.mode != Mode::Add {
         return true;
     }
     if job.settings.batch.is_some() {

@@ -103,7 +103,9 @@ fn json_ld_loses_nothing_silently(cluster: &Cluster) {
     );
     assert_eq!(facts(), 1);
     cluster.file("empty.jsonld", "[]");
-    succeeds(&replace(&["empty.jsonld"]));
+    fails(&replace(&["empty.jsonld"]), 1, &["no valid fact", "--allow-empty"]);
+    assert_eq!(facts(), 1);
+    succeeds(&replace(&["empty.jsonld", "--allow-empty"]));
     assert_eq!(facts(), 0);
 }
 
@@ -184,11 +186,14 @@ fn a_database_is_exported_and_loaded_again() {
 
     fails(&cluster.beam(&["export", "all.ttl"]), 1, &["<urn:g", "--graph", "trig"]);
     fails(&cluster.beam(&["export", "all.csv"]), 1, &["all.csv", "--format"]);
-    fails(
-        &cluster.beam(&["export", "--graph", "http://nope/"]),
-        0,
-        &["warning: the graph <http://nope/> has no facts"],
-    );
+    cluster.file("kept.nt", "yesterday");
+    let kept = || std::fs::read_to_string(cluster.home.path().join("kept.nt")).unwrap();
+    let of_nothing = ["export", "kept.nt", "--graph", "http://nope/", "--allow-empty"];
+    fails(&cluster.beam(&of_nothing[..4]), 1, &["has no facts", "--allow-empty"]);
+    fails(&cluster.beam(&["export", "kept.nt", "--at", "2"]), 1, &["would replace kept.nt"]);
+    assert_eq!(kept(), "yesterday");
+    succeeds(&cluster.beam(&of_nothing));
+    assert_eq!(kept(), "");
     fails(&cluster.beam(&["export", "nowhere/all.nq"]), 1, &["nowhere/all.nq"]);
     fails(&cluster.beam(&["export", "--graph", "no iri"]), 2, &["invalid IRI"]);
     fails(&cluster.beam(&["export", "--at", "999999999"]), 1, &["999999999"]);

@@ -168,7 +168,9 @@ fn a_load_changes_all_or_nothing(site: &Site, small: &str) {
         "?s     ?o\nzoo:a  é\n"
     );
     site.file("empty.nt", "");
-    succeeds(&site.remote(&["load", "empty.nt", "--graph", "zoo:mice", "--replace"]));
+    let emptying = ["load", "empty.nt", "--graph", "zoo:mice", "--replace", "--allow-empty"];
+    fails(&site.remote(&emptying[..5]), 1, &["no valid fact", "--allow-empty"]);
+    succeeds(&site.remote(&emptying));
     assert_eq!(site.count("zoo:mice"), "0");
 }
 

@@ -13,19 +13,20 @@ use crate::options::report::Report;
 use crate::options::sparql::prefixes_of;
 use crate::process::signals::stop_signal;
 use crate::process::threads::runtime;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::drill::Scratch;
 use beam_backup::continuous::extract::{Extract, extract};
 use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::export::{ExportError, export_to_all};
-use beam_client::{Client, DEFAULT_GRAPH, Place, Settings, UNION_GRAPH, When};
+use beam_client::{
+    Client, DEFAULT_GRAPH, Place, SETTINGS_GRAPH, SHAPES_GRAPH, Settings, UNION_GRAPH, When,
+};
 use beam_client_core::internal::{CatalogCalls, ProofCalls};
 use beam_fanout::Fanout;
 use beam_fanout::snapshot::{Progress, Wanted};
 use beam_load::plural::count;
 use beam_rdf::quads::QuadsError;
-use beam_rdf::write::text;
 use beam_remote::view::{RemoteViews, Views};
 use beam_store::StoreOptions;
 use beam_wire::database::{Catalog, DatabaseName};
@@ -58,6 +59,9 @@ pub struct Args {
     /// Export the default graph only
     #[arg(long, conflicts_with = "graph")]
     default_graph: bool,
+    /// Write an export without facts also if --graph names a missing graph, or the file exists
+    #[arg(long)]
+    allow_empty: bool,
     /// The version to export: latest (includes all committed writes), recent, or a past version as
     /// INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
@@ -90,6 +94,23 @@ impl Args {
             self.default_graph.then(|| IriOption::Whole(Term::Iri(DEFAULT_GRAPH.into())))
         })
     }
+}
+
+/// Fails if an export without facts is likely a mistake, or would destroy an older one.
+fn check_may_be_empty(graph: Option<&Term>, file: &Path) -> Result<()> {
+    let always_exists = |graph: &Term| matches!(graph, Term::Iri(iri) if [DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str()));
+    let advice = "or add --allow-empty. No file was written";
+    ensure!(
+        graph.is_none_or(always_exists),
+        "the graph of --graph has no facts: check its name, {advice}"
+    );
+    let has_content = file.metadata().is_ok_and(|file| file.is_file() && file.len() > 0);
+    ensure!(
+        !has_content,
+        "the export has no facts, and would replace {}: remove that file, {advice}",
+        file.display()
+    );
+    Ok(())
 }
 
 /// A graph, from its IRI or the label of a blank node.
@@ -185,6 +206,9 @@ pub fn run(args: Args) -> Result<()> {
                 return Err(anyhow::Error::new(error).context(what));
             }
             let (writers, facts) = exported.map_err(explain)?;
+            if facts == 0 && !args.allow_empty {
+                check_may_be_empty(graph.as_ref(), &args.file)?;
+            }
             let finished = env.blocking(move || target.finish(writers)).await;
             finished.map_err(|error| explain(ExportError::Write(error)))?;
             anyhow::Ok(facts)
@@ -201,7 +225,7 @@ pub fn run(args: Args) -> Result<()> {
         bar.finish_and_clear();
         client.close().await;
         let facts = ended?;
-        report(&args, graph.as_ref(), &name, facts, at, env.now() - began);
+        report(&args, &name, facts, at, env.now() - began);
         Ok(())
     })
 }
@@ -264,6 +288,7 @@ async fn export_stopped(
         }
     };
     let (database, graph) = (args.database.name(), args.graph());
+    let (allows_empty, file) = (args.allow_empty, args.file.clone());
     let is_interrupted = Arc::new(AtomicBool::new(false));
     let (shown, interruption) = (bar.clone(), is_interrupted.clone());
     let mut exporting = std::pin::pin!(env.blocking(move || {
@@ -297,8 +322,11 @@ async fn export_stopped(
             !interruption.load(Ordering::Relaxed)
         };
         let facts = views.export(at, pattern_of(graph.as_ref()), &mut writers[0], goes_on)?;
+        if facts == 0 && !allows_empty {
+            check_may_be_empty(graph.as_ref(), &file)?;
+        }
         target.finish(writers).map_err(StoppedError::Write)?;
-        anyhow::Ok((facts, at, graph))
+        anyhow::Ok((facts, at))
     }));
     let ended = tokio::select! { biased;
         ended = &mut exporting => ended,
@@ -310,7 +338,7 @@ async fn export_stopped(
         }
     };
     bar.finish_and_clear();
-    let (facts, at, graph) = ended.map_err(|error| match error.downcast() {
+    let (facts, at) = ended.map_err(|error| match error.downcast() {
         Ok(StoppedError::Interrupted) => interrupted(name),
         Ok(StoppedError::Write(QuadsError::Output(error))) => {
             anyhow::Error::new(error).context(format!("cannot write {name}"))
@@ -318,7 +346,7 @@ async fn export_stopped(
         Ok(error) => error.into(),
         Err(other) => other,
     })?;
-    report(args, graph.as_ref(), name, facts, at, env.now() - began);
+    report(args, name, facts, at, env.now() - began);
     Ok(())
 }
 
@@ -333,27 +361,12 @@ fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
     }
 }
 
-fn report(args: &Args, graph: Option<&Term>, name: &str, facts: u64, at: Version, took: Duration) {
+fn report(args: &Args, name: &str, facts: u64, at: Version, took: Duration) {
     let took = took.as_secs_f64();
     args.report
         .document(json!({ "file": name, "facts": facts, "at": at.to_string(), "seconds": took }));
     let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
     eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
-    if facts > 0 {
-        return;
-    }
-    let graphs =
-        "`beam query 'SELECT DISTINCT ?g { GRAPH ?g { ?s ?p ?o } }'` lists the named graphs";
-    match graph {
-        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => {
-            eprintln!("warning: the default graph has no facts; {graphs}")
-        }
-        Some(graph) => eprintln!(
-            "warning: the graph {} has no facts; {graphs}",
-            text(graph).unwrap_or_default()
-        ),
-        None => eprintln!("warning: the database has no facts"),
-    }
 }
 
 fn interrupted(name: &str) -> anyhow::Error {

@@ -15,7 +15,7 @@ use crate::process::signals::StopSignals;
 use anyhow::{Context, Result};
 use beam_client::LOADS_IN_FLIGHT;
 use beam_load::files::Files;
-use beam_load::{Job, Mode, Reading, Settings, Start, Summary};
+use beam_load::{IfEmpty, Job, Mode, Reading, Settings, Start, Summary};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
@@ -39,6 +39,9 @@ pub struct Args {
     /// Make the graph of --graph, or the default graph, what the files say, in one transaction
     #[arg(long, conflicts_with = "restart")]
     replace: bool,
+    /// Let --replace empty the graph if the files have no facts
+    #[arg(long, requires = "replace")]
+    allow_empty: bool,
     /// Change nothing: print the differences between the files and the database as a patch, and
     /// exit with 1 if there are any
     #[arg(long, conflicts_with_all = ["replace", "restart", "batch", "no_wait"])]
@@ -157,8 +160,9 @@ impl Args {
     }
 
     fn settings(&self) -> Settings {
+        let if_empty = if self.allow_empty { IfEmpty::Clear } else { IfEmpty::Refuse };
         Settings {
-            mode: if self.replace { Mode::Replace } else { Mode::Add },
+            mode: if self.replace { Mode::Replace(if_empty) } else { Mode::Add },
             start: if self.restart { Start::Restart } else { Start::Resume },
             batch: self.batch,
             in_flight: self.in_flight,

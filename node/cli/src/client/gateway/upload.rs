@@ -67,8 +67,8 @@ impl<'a> Upload<'a> {
         let graph = options.graph.clone().map(iri_of).transpose()?;
         let (method, parameter) = match (job.settings.mode, &graph) {
             (Mode::Add, _) => (Method::POST, ("dataset", "")),
-            (Mode::Replace, None) => (Method::PUT, ("default", "")),
-            (Mode::Replace, Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
+            (Mode::Replace(_), None) => (Method::PUT, ("default", "")),
+            (Mode::Replace(_), Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
         };
         let mut url = gateway.url("store", &[parameter]);
         url.query_pairs_mut().extend_pairs(odd_terms::parameter(options.odd_terms));
