@@ -35,6 +35,8 @@ pub struct Statement {
     pub options: RequestOptions,
     /// The terms of its [bound](Statement::bind) variables, by their names without `?`.
     pub bindings: BTreeMap<String, Term>,
+    /// See [`Statement::allow_unused_bindings`].
+    pub allows_unused_bindings: bool,
     /// See [`Statement::delete_from_all_graphs`].
     pub deletes_from_all_graphs: bool,
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
@@ -55,6 +57,7 @@ impl Statement {
             scope: Scope::default(),
             options,
             bindings: BTreeMap::new(),
+            allows_unused_bindings: false,
             deletes_from_all_graphs: false,
             template_graphs: TemplateGraphs::default(),
             validation: None,
@@ -73,9 +76,9 @@ impl Statement {
     /// becomes text, so it needs no escaping, and a blank node means that node of the database. A
     /// selected variable has the term in every row.
     ///
-    /// The name may begin with `?` or `$`. A name that the text lacks is ignored, and a second term
-    /// replaces the first. The api node refuses an invalid name or term with
-    /// [`beam_wire::Code::Invalid`].
+    /// The name may begin with `?` or `$`. A second term replaces the first. The api node refuses
+    /// an invalid name or term with [`beam_wire::Code::Invalid`], and also a name that the text
+    /// lacks: the variable that was meant would match everything.
     ///
     /// ```
     /// use beam_client::{Statement, Term};
@@ -87,6 +90,12 @@ impl Statement {
     pub fn bind(mut self, name: &str, term: Term) -> Statement {
         self.bindings.insert(name.strip_prefix(['?', '$']).unwrap_or(name).to_owned(), term);
         self
+    }
+
+    /// Lets the api node ignore the bindings whose variables the text lacks, for a program that
+    /// shares one set of bindings among several texts.
+    pub fn allow_unused_bindings(self, is_on: bool) -> Statement {
+        Statement { allows_unused_bindings: is_on, ..self }
     }
 
     /// Makes an update delete a triple from every graph that it may read, if neither GRAPH nor WITH
@@ -153,10 +162,15 @@ impl Statement {
             tenant,
             federates,
             bindings: self.bindings.clone().into_iter().collect(),
+            checks_bindings: self.checks_bindings(),
             notices: true,
             ..QueryOptions::default()
         };
         ApiEvaluate { body: self.body(), position, options }
+    }
+
+    fn checks_bindings(&self) -> bool {
+        !self.bindings.is_empty() && !self.allows_unused_bindings
     }
 
     fn body(&self) -> QueryBody {
@@ -193,6 +207,7 @@ impl Statement {
             counted,
             protects_settings,
             bindings: self.bindings.clone().into_iter().collect(),
+            checks_bindings: self.checks_bindings(),
             deletes_from_all_graphs: self.deletes_from_all_graphs,
             template_graphs: self.template_graphs.clone(),
             notices: true,

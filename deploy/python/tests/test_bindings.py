@@ -3,7 +3,6 @@
 import json
 import math
 import unittest
-import warnings
 from collections import Counter
 from typing import Any
 
@@ -43,27 +42,26 @@ class Names(unittest.TestCase):
         db = items()
         before = stored(db)
         pairs = [("item", name) for name in ("itme", "Item", "items", "itm", "iten", "item_")]
-        pairs += [("id", "di"), ("s", "S"), ("orderId", "order_id"), ("customer", "custmoers")]
+        pairs += [("id", "di"), ("s", "S"), ("orderId", "order_id"), ("person", "who")]
         for variable, name in pairs:
             for value in (IRI("urn:a"), SOME):
-                with self.subTest(name), self.assertRaisesRegex(ValueError, rf"no \?{name}, and its \?{variable} is"):
+                with self.subTest(name), self.assertRaisesRegex(ValueError, rf"no \?{name},"):
                     db.update(f"DELETE WHERE {{ ?{variable} <urn:n> ?o }}", {name: value})
         with self.assertRaisesRegex(ValueError, "itme"), db.transaction() as transaction:
             transaction.update("DELETE WHERE { ?item <urn:n> ?o } # ?itme", {"itme": IRI("urn:a")})
         self.assertEqual(stored(db), before)
 
-    def test_another_unknown_name_is_a_warning(self) -> None:
+    def test_an_unknown_name_needs_an_option(self) -> None:
         text = r"PREFIX : <urn:> INSERT { ?item <urn:p?x> '?x', '''it's ?x''', :a\?x, ?o } WHERE {} # ?x"
-        for name in ("x", "items", "owner"):
-            with self.subTest(name), self.assertWarnsRegex(BeamWarning, rf"no \?{name}") as caught:
-                self.assertEqual(database().update(text, {"item": new_iri(), name: 1}).inserted, 3)
-            self.assertEqual(caught.filename, __file__)
+        bindings = {"item": new_iri(), "x": 1}
+        self.assertRaisesRegex(ValueError, r"no \?x", database().update, text, bindings)
+        self.assertEqual(database().update(text, bindings, parameters={"allow-unused-bindings": True}).inserted, 3)
+        with self.assertRaisesRegex(ValueError, r"query has no \?other"):
+            database().query("SELECT ?item {}", {"other": [1, 2]})
 
-    def test_known_names_and_queries_get_no_warning(self) -> None:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", BeamWarning)
-            database().update("INSERT { $s <urn:p> ?größe } WHERE {}", {"?s": new_iri(), "größe": 1})
-            self.assertEqual(len(database().query("SELECT ?item {}", {"itme": 1, "other": [1, 2]})), 1)
+    def test_a_name_may_have_a_sign_and_any_letters(self) -> None:
+        updated = database().update("INSERT { $s <urn:p> ?größe } WHERE {}", {"?s": new_iri(), "größe": 1})
+        self.assertEqual(updated.inserted, 1)
 
     def test_a_variable_is_bound_once(self) -> None:
         for bindings in ({"a": 1, "?a": 2}, {"a": 1, "?a": [2]}, {("a", "a"): [(1, 2)]}):

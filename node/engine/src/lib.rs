@@ -65,14 +65,14 @@ pub mod testing;
 mod tests;
 mod update;
 
-pub use algebra::bindings::parse_term;
+pub use algebra::bindings::{check_used, parse_term};
 pub use algebra::choices::Choices;
 pub use algebra::parse::{Emptied, Query, Request, SourceText, Text, Update, decode};
 pub use algebra::rewrite::TEXT_QUERY;
 pub use algebra::rewrite::{Optimization, check_written_graph};
 pub use beam_cores::{Cores, STACK_BYTES};
 pub use beam_functions::usual_case;
-pub use beam_sparql::{Dialect, Peer, TagUse, tag_use};
+pub use beam_sparql::{Dialect, Peer, shows_tags};
 pub use beam_sparql::{STAR_VERSION, calls_out, words};
 pub use compile::QUAD_COLUMNS;
 pub use context::Options;

@@ -331,11 +331,10 @@ pub enum Operation {
         /// The graph that is written.
         to: Option<NamedNode>,
     },
-    /// Fails unless a graph has facts. In Fuseki's dialect, it stands before an ADD, COPY or MOVE
-    /// from that graph.
+    /// Fails unless the source of the next ADD, COPY or MOVE has facts.
     Require {
-        /// The graph.
-        graph: NamedNode,
+        /// The source.
+        graphs: Graphs,
         /// After SILENT, so many of the next operations are skipped instead.
         skips: Option<usize>,
     },

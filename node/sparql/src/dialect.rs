@@ -21,12 +21,11 @@ pub(crate) const RDF4J_PREFIXES: [(&str, &str); 7] = [
 /// The words of a dialect stand between these two.
 const MARK: [&str; 2] = ["VERSION \"beam:", "\" "];
 
-/// A store whose programs Beam serves. In both, `=` and IN ignore the case of the tags that LANG
-/// returns.
+/// A store whose programs Beam serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peer {
     /// DESCRIBE reads all graphs, CONSTRUCT takes GRAPH, and `<_:label>` is a stored blank node.
-    /// ADD, COPY and MOVE need a source with facts, and CREATE never fails.
+    /// CREATE never fails.
     Fuseki,
     /// DESCRIBE adds incoming facts, and `rdf4j:nil` names the default graph everywhere.
     Rdf4j,
@@ -41,7 +40,7 @@ pub struct Dialect {
     pub has_prefixes: bool,
     /// The text is read as if it began with [`STAR_VERSION`](crate::STAR_VERSION).
     pub is_star: bool,
-    /// LANG returns the case that RFC 5646 recommends, and comparisons ignore it as for a peer.
+    /// LANG returns the case that RFC 5646 recommends.
     pub has_usual_case: bool,
 }
 

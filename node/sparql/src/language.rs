@@ -1,5 +1,5 @@
-//! The case of language tags in expressions. Beam stores tags in lower case, and other stores keep
-//! `en-GB`.
+//! The case of language tags in expressions. Beam stores tags in lower case, and people write
+//! `en-GB`. So `=`, IN and sameTerm ignore the case of what LANG returns.
 
 use crate::algebra::{Element, Expression, Operator, Pattern};
 use crate::tokens::{Kind, Token, tokens};
@@ -11,52 +11,27 @@ use std::collections::HashSet;
 /// A longer text is not searched for how it uses LANG.
 const SEARCHED_BYTES_MAX: usize = 64 << 10;
 
-/// Whether the case of tags matters to a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TagUse<'t> {
-    /// LANG stands only in LANGMATCHES, or beside strings in lower case.
-    Indifferent,
-    /// LANG is compared with this string, which has capitals. It is given with its quotes.
-    Capitals(&'t str),
-    /// Anything else.
-    Other,
-}
-
-/// Judges a text by its tokens.
-pub fn tag_use(text: &str) -> TagUse<'_> {
+/// Whether the case in which LANG returns tags may matter to a text, judged by its tokens. It does
+/// not if LANG stands only in LANGMATCHES, or is compared with strings.
+pub fn shows_tags(text: &str) -> bool {
     let is_word_at = |at: usize| {
         text.as_bytes()[at..]
             .first_chunk::<4>()
             .is_some_and(|word| word.eq_ignore_ascii_case(b"lang"))
     };
     if !memchr::memchr2_iter(b'l', b'L', text.as_bytes()).any(is_word_at) {
-        return TagUse::Indifferent;
+        return false;
     }
     if text.len() > SEARCHED_BYTES_MAX {
-        return TagUse::Other;
+        return true;
     }
 
     let tokens = Vec::from_iter(tokens(text));
-    let mut found = TagUse::Indifferent;
-    // The variables that AS has given a tag so far.
-    let mut variables = HashSet::new();
     for at in 0..tokens.len() {
         let length = match &tokens[at..] {
-            [word, _, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, ..]
-                if word.is_word("LANG") =>
-            {
-                4
-            }
-            [word, ..] if word.is_word("LANG") => {
-                found = TagUse::Other;
-                continue;
-            }
-            [variable, ..]
-                if variable.kind == Kind::Variable && variables.contains(variable.text) =>
-            {
-                1
-            }
-            _ => continue,
+            [word, ..] if !word.is_word("LANG") => continue,
+            [_, _, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, ..] => 4,
+            _ => return true,
         };
         let (before, after) = match (&tokens[..at], &tokens[at + length..]) {
             ([before @ .., word, _], [Token { text: ")", .. }, after @ ..])
@@ -66,21 +41,11 @@ pub fn tag_use(text: &str) -> TagUse<'_> {
             }
             around => around,
         };
-        if let [word, variable, ..] = after
-            && word.is_word("AS")
-        {
-            variables.insert(variable.text);
-        }
-
-        let has_capitals =
-            |string: &&Token<'_>| string.text.bytes().any(|c| c.is_ascii_uppercase());
-        match compared_strings(before, after).map(|strings| strings.iter().find(has_capitals)) {
-            None => found = TagUse::Other,
-            Some(Some(string)) => return TagUse::Capitals(string.text),
-            Some(None) => {}
+        if compared_strings(before, after).is_none() {
+            return true;
         }
     }
-    found
+    false
 }
 
 /// The strings with which the tag between these tokens is compared. None if it has another use.
@@ -106,13 +71,11 @@ fn compared_strings<'a, 't>(
     strings.iter().all(|token| token.kind == Kind::String || token.text == ",").then_some(strings)
 }
 
-/// Gives the calls of LANG in a pattern the meaning of a dialect.
+/// Makes the comparisons of tags in a pattern ignore case, and gives LANG the case of a dialect.
 pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
-    if dialect.peer.is_some() || dialect.has_usual_case {
-        let mut tags = Tags { variables: HashSet::new(), has_usual_case: dialect.has_usual_case };
-        tags.collect(Child::Pattern(pattern));
-        tags.rewrite(Child::Pattern(pattern));
-    }
+    let mut tags = Tags { variables: HashSet::new(), has_usual_case: dialect.has_usual_case };
+    tags.collect(Child::Pattern(pattern));
+    tags.rewrite(Child::Pattern(pattern));
 }
 
 struct Tags {
@@ -203,11 +166,22 @@ impl Tags {
                 Expression::call("COALESCE", vec![lower_case(own.clone()), own])
             }),
             _ if matches!(operand.as_call(), Some(("LANG", _))) => self.rewrite_below(operand),
+            // A view parses the fragments of a pattern that is already rewritten.
+            _ if is_lowered(operand) => {}
             _ => {
                 self.rewrite(Child::Expression(operand));
                 wrap(operand, lower_case);
             }
         }
+    }
+}
+
+fn is_lowered(operand: &Expression) -> bool {
+    match operand.as_call() {
+        Some(("COALESCE", [lowered, own @ Expression::Variable(_)])) => {
+            matches!(lowered.as_call(), Some(("LCASE", [inner])) if inner == own)
+        }
+        _ => false,
     }
 }
 
@@ -222,21 +196,21 @@ mod tests {
     #[test]
     fn the_tokens_show_whether_case_matters() {
         for (condition, expected) in [
-            ("?lang = 'LANG(?l)'", TagUse::Indifferent),
-            (
-                "lang(?l) = 'en' || 'de' != LANG(?l) || LANGMATCHES(LANG(?l), 'en-GB')",
-                TagUse::Indifferent,
-            ),
-            ("LANG(?l) NOT IN ('en', 'de')", TagUse::Indifferent),
-            ("LANG(?l) IN ('en', \"de-CH\")", TagUse::Capitals("\"de-CH\"")),
-            ("STRLEN(LANG(?l)) > 2 && 'EN' = LANG(?l)", TagUse::Capitals("'EN'")),
-            ("STR(LANG(?l)) = 'EN'", TagUse::Capitals("'EN'")),
-            ("EXISTS { BIND(LANG(?l) AS ?t) FILTER(?t = 'EN') }", TagUse::Capitals("'EN'")),
-            ("LANG(?l) = ?tag", TagUse::Other),
-            ("UCASE(LANG(?l)) = 'EN'", TagUse::Other),
-            ("LANG(", TagUse::Other),
+            ("?lang = 'LANG(?l)'", false),
+            ("lang(?l) = 'en' || 'de' != LANG(?l) || LANGMATCHES(LANG(?l), 'en-GB')", false),
+            ("LANG(?l) NOT IN ('en', \"de-CH\")", false),
+            ("STR(LANG(?l)) = 'EN'", false),
+            ("STRLEN(LANG(?l)) > 2 && 'EN' = LANG(?l)", true),
+            ("EXISTS { BIND(LANG(?l) AS ?t) FILTER(?t = 'EN') }", true),
+            ("LANG(?l) = ?tag", true),
+            ("UCASE(LANG(?l)) = 'EN'", true),
+            ("LANG(", true),
         ] {
-            assert_eq!(tag_use(&format!("ASK {{ FILTER({condition}) }}")), expected, "{condition}");
+            assert_eq!(
+                shows_tags(&format!("ASK {{ FILTER({condition}) }}")),
+                expected,
+                "{condition}"
+            );
         }
     }
 }

@@ -391,6 +391,22 @@ pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
 /// The service of Wikibase that finds labels. Beam answers it from its own facts.
 pub const LABEL_SERVICE: &str = "http://wikiba.se/ontology#label";
 
+/// One of these names that no variable of a text has. It does not parse the text.
+pub fn missing_variable<'n>(
+    text: &str,
+    names: impl IntoIterator<Item = &'n str>,
+) -> Option<&'n str> {
+    let mut missing = std::collections::BTreeSet::from_iter(names);
+    let mut variables =
+        tokens(text.trim_start_matches('\u{FEFF}')).filter(|token| token.kind == Kind::Variable);
+    while !missing.is_empty()
+        && let Some(variable) = variables.next()
+    {
+        missing.remove(&variable.text[1..]);
+    }
+    missing.pop_first()
+}
+
 /// Whether a text has the keyword LOAD, or a SERVICE other than [`LABEL_SERVICE`]. It does not
 /// parse the text.
 pub fn calls_out(text: &str) -> bool {

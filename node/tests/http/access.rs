@@ -269,7 +269,9 @@ fn rights_on_graphs_hold_whatever_the_text_says() {
     beam.update("COPY <urn:secret> TO <urn:own>").bearer_auth(&token).refused(403, "may not read");
     assert_eq!(all.query(EVERYTHING).rows(), "hidden own secret shared");
 
-    beam.update("ADD <urn:secret> TO <urn:own>; ADD <urn:shared> TO <urn:own>")
+    // A graph that the token may not read looks missing.
+    beam.update("ADD <urn:secret> TO <urn:own>").bearer_auth(&token).refused(400, "No such graph");
+    beam.update("ADD SILENT <urn:secret> TO <urn:own>; ADD <urn:shared> TO <urn:own>")
         .bearer_auth(&token)
         .expect(204);
     assert_eq!(beam.query(EVERYTHING).bearer_auth(&tenant).rows(), "own shared");

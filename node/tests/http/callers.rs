@@ -243,10 +243,10 @@ fn the_audit_file_has_the_selection_the_transaction_and_the_version() {
         json!({ "context": ["<urn:pay>", "<urn:misc>"], "pred": ["<urn:p>"] })
     );
 
-    beam.get("/sparql?query=ASK%7B%7D&default-graph-uri=urn:pay&graph=urn:misc")
+    beam.get("/sparql?query=ASK%7B%7D&default-graph-uri=urn:pay&action=ADD")
         .bearer_auth(&root)
         .expect(200);
-    recorded(file, &json!({ "selection": { "default-graph-uri": ["urn:pay"] }, "graph": null }));
+    recorded(file, &json!({ "selection": { "default-graph-uri": ["urn:pay"] }, "action": null }));
 
     let revert = format!("/api/revert?after={}", before.header("beam-version"));
     let reverted = beam.request(Method::POST, &revert).bearer_auth(&root).expect(200);

@@ -221,6 +221,64 @@ fn each_row_honours_each_header_or_refuses_it() {
 }
 
 #[test]
+fn each_row_refuses_a_parameter_that_it_would_ignore() {
+    let shop = Shop::start();
+    for example in served() {
+        let status = |parameter: &str| {
+            let sign = if example.url.contains('?') { '&' } else { '?' };
+            let example =
+                Example { url: format!("{}{sign}{parameter}", example.url), ..example.clone() };
+            shop.harmless(&example, parameter, shop.request(&example, Some(&shop.root)))
+        };
+        for restricting in
+            ["database=other", "version=1", "dry_run=true", "using_graph_uri=urn:g", "grpah=urn:g"]
+        {
+            assert_eq!(status(restricting), 400, "{restricting}: {example:?}");
+        }
+        match example.effect {
+            Effect::Writes | Effect::WritesPlainly | Effect::WritesInTransaction => {
+                assert_eq!(status("private=1"), 400, "{example:?}")
+            }
+            Effect::Reads if example.method == "GET" => assert!(status("_=1") < 300, "{example:?}"),
+            _ => {}
+        }
+    }
+}
+
+#[test]
+fn what_was_meant_to_restrict_a_request_is_obeyed_or_refused() {
+    let shop = Shop::start();
+    let request = |method: &str, url: &str, media_type: &str, body: &str| {
+        let request = shop.beam.request(method.parse().unwrap(), url).bearer_auth(&shop.root);
+        request.header("content-type", media_type).body(body.to_owned())
+    };
+    let form = |url, body| request("POST", url, "application/x-www-form-urlencoded", body);
+    let store = |method, rest, body| {
+        request(method, &format!("/db/shop/store?graph=urn:g{rest}"), "text/turtle", body)
+    };
+    let (sparql, statements) = ("/db/shop/sparql", "/repositories/shop/statements");
+
+    for (request, says) in [
+        (form(sparql, "update=DROP ALL&plan=true"), "is unknown"),
+        (form(sparql, "update=DROP ALL&default-graph-uri=urn:g"), "is unknown"),
+        (form(sparql, "query=ASK {}&using-graph-uri=urn:g"), "is unknown"),
+        (form(sparql, "query=ASK {}&default_graph_uri=urn:g"), "write default-graph-uri"),
+        (form(sparql, "query=ASK { ?s ?p '?x' }&$x=1"), "the text has no ?x"),
+        (form(sparql, "update=DELETE WHERE { GRAPH ?g { ?s ?p ?o } }&$x=1"), "the text has no ?x"),
+        (form(statements, "update=DELETE WHERE { ?s ?p ?o }&$x=1"), "the text has no ?x"),
+        (store("DELETE", "", "<urn:a> <urn:p> 3 ."), "takes no body"),
+        (store("DELETE", "&source=a", ""), "is unknown"),
+        (store("PUT", "&allow-empty=false", ""), "has no facts"),
+    ] {
+        let (reply, has_changed) = shop.send(request);
+        assert!(reply.status == 400 && !has_changed, "{says}: {}", reply.status);
+        assert!(reply.text().contains(says), "{says}: {}", reply.text());
+    }
+    form(sparql, "query=ASK {}&$x=1&allow-unused-bindings=true&results=json").expect(200);
+    form("/repositories/shop", "query=ASK {}&$x=1").expect(200);
+}
+
+#[test]
 fn each_row_needs_its_right() {
     let shop = Shop::start();
     let callers = CALLERS

@@ -23,7 +23,7 @@ const GENERATED: usize = 12;
 
 /// A query, its bindings, and its rows.
 const STORIES: &[(&str, &str, &str)] = &[
-    ("SELECT * { ?s :p ?o }", "s=:a unused=1", ":a :b, :a :c"),
+    ("SELECT * { ?s :p ?o }", "s=:a", ":a :b, :a :c"),
     ("SELECT * { ?s :q ?o }", "s=_:n", "_:n 1"),
     ("SELECT ?s { ?s :q ?o }", "o=02", "_:m"),
     ("SELECT ?x ?y {}", "x=_:n y=02", "_:n 02"),
@@ -77,6 +77,12 @@ fn a_bound_variable_stands_for_its_term() {
     for partitions in [1, 3] {
         let mut cluster = Cluster::start(partitions);
         load(&mut cluster, FACTS);
+        let misspelt = bound("SELECT * { ?s :p ?o }", "subject=:a");
+        assert!(
+            ask(&cluster, &misspelt).is_err_and(|error| error.to_string().contains("no ?subject"))
+        );
+        ask(&cluster, &misspelt.allow_unused_bindings(true)).unwrap();
+
         for (query, bindings, expected) in STORIES {
             let rows = lines(ask(&cluster, &bound(query, bindings)).expect(query));
             assert_eq!(

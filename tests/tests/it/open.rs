@@ -131,7 +131,9 @@ fn draw_step(env: &Env) -> (Option<Edit>, String) {
         ),
         _ => (
             None,
-            ["ADD <urn:g0> TO DEFAULT", "COPY DEFAULT TO <urn:g1>"][env.random_below(2)].to_owned(),
+            ["ADD SILENT <urn:g0> TO DEFAULT", "COPY SILENT DEFAULT TO <urn:g1>"]
+                [env.random_below(2)]
+            .to_owned(),
         ),
     }
 }

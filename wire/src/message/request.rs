@@ -146,6 +146,8 @@ options! {
         /// For a view: its part in a query that is split over replicas. Only a view that knows this
         /// option gets a range.
         13 ignorable split: Option<Split>,
+        /// The api node refuses a binding whose variable the text lacks.
+        14 ignorable checks_bindings: bool,
     }
 }
 
@@ -312,6 +314,8 @@ options! {
         14 ignorable validates: bool,
         /// A [notice](super::notice) may follow the reply.
         15 ignorable notices: bool,
+        /// The api node refuses a binding whose variable the text lacks.
+        16 ignorable checks_bindings: bool,
     }
 }
 

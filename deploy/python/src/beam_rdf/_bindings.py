@@ -1,8 +1,7 @@
 """Checks the bindings of a query or an update against its text."""
 
-import os
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -24,9 +23,6 @@ if TYPE_CHECKING:
 type Bindings = Mapping[Any, object] | Result | pandas.DataFrame | pyarrow.Table
 
 _VARIABLE = re.compile(rf"[?$]?({VARIABLE_NAME})")
-# Shorter names, such as `s` and `o`, all differ by one letter. From the second length on, two typos count as nearly the same.
-_ONE_TYPO_FROM = 3
-_TWO_TYPOS_FROM = 8
 
 
 @dataclass
@@ -37,14 +33,16 @@ class Bound:
     """The variables that have one value."""
     tables: list[Values] = field(default_factory=list)
     """The variables that have many."""
+    unused: list[str] = field(default_factory=list)
+    """The names that the text lacks."""
 
     @property
     def names(self) -> list[str]:
         return [*self.terms, *(name for table in self.tables for name in table.variables)]
 
 
-def bind(operation: str, text: str, bindings: Bindings | None) -> Bound:
-    """Raises TypeError or ValueError for a binding with which a `query` or an `update` would silently do something else."""
+def bind(text: str, bindings: Bindings | None) -> Bound:
+    """Raises TypeError or ValueError for a binding with which the text would silently do something else."""
     bound = Bound()
     if _table.has_columns(bindings):
         bound.tables.append(_values(text, _table.table(bindings)))
@@ -59,8 +57,9 @@ def bind(operation: str, text: str, bindings: Bindings | None) -> Bound:
     names = bound.names
     if len(set(names)) < len(names):
         raise _bound_twice(max(names, key=names.count))
-    if operation == "update" and names:
-        _check_names(names, outline(text).variables)
+    if names:
+        variables = outline(text).variables
+        bound.unused = [name for name in names if name not in variables]
     return bound
 
 
@@ -163,39 +162,3 @@ def _terms_of(text: str, name: str, column: Column) -> list[str]:
             "bind [IRI(each) for each in column], or Literal(each) if they are texts"
         )
     return terms
-
-
-def _check_names(names: Collection[str], variables: set[str]) -> None:
-    unknown = [name for name in names if name not in variables]
-    unbound = sorted(variables.difference(names))
-    for name in unknown:
-        meant = next((variable for variable in unbound if _is_nearly(name, variable)), None)
-        if meant is not None:
-            raise ValueError(
-                f"the update has no ?{name}, and its ?{meant} is not bound, so that it would match everything: "
-                "correct the name, or leave the binding out"
-            )
-    for name in unknown:
-        _warnings.warn(f"the update has no ?{name}, so that binding restricts nothing: check its name, or leave it out")
-
-
-def _is_nearly(name: str, other: str) -> bool:
-    first = name.casefold().replace("_", "")
-    second = other.casefold().replace("_", "")
-    length = max(len(first), len(second))
-    if length < _ONE_TYPO_FROM:
-        return sorted(first) == sorted(second)
-    return _is_within(first, second, 1 if length < _TWO_TYPOS_FROM else 2)
-
-
-def _is_within(first: str, second: str, typos: int) -> bool:
-    """Whether so many added, dropped, changed or swapped letters turn one text into the other."""
-    if first == second or typos == 0:
-        return first == second
-    same = len(os.path.commonprefix([first, second]))
-    first = first[same:]
-    second = second[same:]
-    rests = [(first[1:], second), (first, second[1:]), (first[1:], second[1:])]
-    if first[:2] == second[:2][::-1]:
-        rests.append((first[2:], second[2:]))
-    return any(_is_within(*rest, typos - 1) for rest in rests)

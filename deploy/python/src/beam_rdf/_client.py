@@ -178,8 +178,6 @@ class Client:
         """Runs an update as one transaction, and applies it once however often it has to be sent.
 
         `key` is the idempotency key, by default a new one. Raises OutcomeUnknownError if no gateway can tell whether it is committed.
-
-        A binding whose variable the update lacks is a BeamWarning, and a ValueError if an unbound variable has nearly its name.
         """
         statement = Statement.of("update", text, bindings)
         options = Options.of(parameters, timeout, self._timeout)
@@ -204,6 +202,7 @@ class Client:
         data: str | bytes | None = None,
         format: str | None = None,
         replace: bool = False,
+        allow_empty: bool = False,
         key: str | int | uuid.UUID | None = None,
         base: str | None = None,
         encoding: str | None = None,
@@ -218,7 +217,8 @@ class Client:
 
         `file` is a path, an open file, a directory or a list of paths, and `data` is the RDF itself. Either may be compressed or a zip
         archive. Without `format`, the content decides. Facts go into `graph`, or else into the graphs that they name. `replace` first
-        empties `graph`, or the default graph if there is none. `key` and the errors are those of `update`.
+        empties `graph`, or the default graph if there is none. It refuses RDF without facts, unless `allow_empty` is set. `key` and
+        the errors are those of `update`.
 
         The other arguments are the options of `beam load`. `contexts` maps the URLs of JSON-LD contexts to files.
         """
@@ -232,6 +232,8 @@ class Client:
         with _upload.opened(file, data, format, contexts) as upload:
             names = [("file", upload.name)] if upload.name else []
             parameters = [target, *names, *upload.parameters("context"), *reading.parameters()]
+            if replace and not allow_empty:
+                parameters.append(("allow-empty", "false"))
             version, report = self._store("PUT" if replace else "POST", parameters, upload.body, key)
         return Loaded(version, report.get("facts", 0), tuple(report.get("ignored_keys", ())), Findings.of(report))
 

@@ -10,7 +10,6 @@ _MESSAGES = {
         "Matching facts in a named graph were not deleted: a DELETE without GRAPH changes only the stored default graph. "
         "Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs."
     ),
-    "language_case": "LANG returns tags in lower case, so a comparison with capitals is never true. Use LANGMATCHES.",
     _UNUSABLE: "Rows may be missing, because a spatial function could not use some values. A query shows one of them.",
 }
 

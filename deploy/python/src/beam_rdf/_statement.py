@@ -86,19 +86,25 @@ class Statement:
     operation: str
     expansion: Expansion
     terms: Mapping[str, str]
+    unused: list[str]
 
     @staticmethod
     def of(operation: str, text: str, bindings: Bindings | None) -> Statement:
         if not isinstance(text, str):
             raise TypeError(f"the {operation} must be a str, not {type(text).__name__}")
         text = text.removeprefix("\ufeff")
-        bound = _bindings.bind(operation, text, bindings)
-        return Statement(operation, Expansion(text, bound.tables), bound.terms)
+        bound = _bindings.bind(text, bindings)
+        return Statement(operation, Expansion(text, bound.tables), bound.terms, bound.unused)
 
     def form(self, options: Options) -> Body:
         """Encodes the statement as the body of a request."""
         if self.operation == "update" and "at" in options.fields:
             raise ValueError("an update changes the present, so it takes no `at`")
+        if self.unused and options.fields.get("allow-unused-bindings") != ["true"]:
+            raise ValueError(
+                f"the {self.operation} has no ?{self.unused[0]}, so that binding would restrict nothing: "
+                "correct the name, or add parameters={'allow-unused-bindings': True}"
+            )
 
         fields = [(self.operation, self.expansion.text)]
         fields += [(name, value) for name, values in options.fields.items() for value in values]

@@ -76,6 +76,7 @@ impl Queries {
         open: Option<&Reading<'_>>,
     ) -> Result<(), CallError> {
         let ApiEvaluate { body, position, options } = call.request.clone();
+        check_bindings(&body, &options)?;
         let wants_reads = options.in_transaction;
         let rights = &if open.is_some() { Rights::of(&options.scope)? } else { Rights::default() };
         let asked = Asked { body, position, options, wanted: Wanted::Result, open };
@@ -124,6 +125,7 @@ impl Queries {
                 "a query cannot be explained within an open transaction",
             ));
         }
+        check_bindings(&body, &options)?;
         let wanted = if analyze { Wanted::Analysis } else { Wanted::Plan };
         let asked = Asked { body, position, options, wanted, open: None };
         let deadline = origin.deadline;
@@ -343,5 +345,15 @@ impl Queries {
             begun.map(|(first, rest)| Ok(stream::iter(first).chain(rest))).boxed()
         };
         self.settings.run_with(at, deadline, begin).try_flatten_stream().boxed()
+    }
+}
+
+/// This comes first, because a query that a view runs as a whole is not parsed here.
+fn check_bindings(body: &QueryBody, options: &QueryOptions) -> Result<(), CallError> {
+    match body {
+        QueryBody::Sparql(text) if options.checks_bindings => {
+            Ok(beam_engine::check_used(&options.bindings, text)?)
+        }
+        _ => Ok(()),
     }
 }

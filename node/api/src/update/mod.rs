@@ -158,6 +158,9 @@ impl Updates {
         )
         .await?;
         exposure.set_evaluating(false);
+        if request.options.checks_bindings {
+            beam_engine::check_used(&request.options.bindings, &request.sparql)?;
+        }
         if !update.calls_out {
             return Ok((update, None));
         }

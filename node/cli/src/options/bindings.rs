@@ -1,6 +1,5 @@
 //! `--bind NAME=TERM`: terms for the variables of a query or an update.
 
-use crate::output::hints;
 use anyhow::{Result, ensure};
 use beam_client::{Statement, Term};
 use beam_engine::{Request, SourceText, parse_term};
@@ -14,6 +13,9 @@ pub struct Bindings {
     /// N-Triples. May be repeated
     #[arg(long = "bind", value_name = "NAME=TERM", value_parser = parse)]
     terms: Vec<(String, Term)>,
+    /// Ignore a --bind whose variable the text lacks, instead of failing
+    #[arg(long)]
+    allow_unused_bindings: bool,
 }
 
 impl Bindings {
@@ -31,13 +33,12 @@ impl Bindings {
                 "--bind names ?{name} twice: give it one term, or put both into VALUES"
             );
         }
-        let written = SourceText::new(text, request, known).with_bound(names.into_iter());
-        hints::about_tags(&written);
-        Ok(written)
+        Ok(SourceText::new(text, request, known).with_bound(names.into_iter()))
     }
 
     /// Adds them to a statement.
     pub fn in_statement(&self, statement: Statement) -> Statement {
+        let statement = statement.allow_unused_bindings(self.allow_unused_bindings);
         self.terms
             .iter()
             .fold(statement, |statement, (name, term)| statement.bind(name, term.clone()))

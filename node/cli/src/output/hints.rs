@@ -5,7 +5,6 @@
 
 use crate::client::{At, Database, Sparql};
 use crate::options::database::option_in_hints;
-use beam_engine::SourceText;
 
 /// Where the statement was typed, which decides how the union of all graphs is switched on.
 #[derive(Clone, Copy)]
@@ -17,11 +16,6 @@ pub enum Caller {
 /// An update deletes from the default graph alone, even if its WHERE reads all graphs.
 const HOW_TO_DELETE: &str =
     "  To delete from a named graph, name it: DELETE WHERE { GRAPH ?g { ... } }";
-
-/// Warns of a comparison that is never true.
-pub fn about_tags(written: &SourceText<'_>) {
-    written.warning_about_tags().into_iter().for_each(|warning| eprintln!("warning: {warning}"));
-}
 
 /// Explains an empty result, or an update that has changed nothing.
 pub async fn explain_nothing(

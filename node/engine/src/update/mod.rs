@@ -227,10 +227,10 @@ impl<'p> Plan<'p> {
         let mut operations = update.operations.iter().enumerate();
         while let Some((position, operation)) = operations.next() {
             self.meter.prepare_for(OPERATION_STEPS).await?;
-            if let Operation::Require { graph, skips } = operation
-                && !self.has_facts(graph).await?
+            if let Operation::Require { graphs, skips } = operation
+                && !self.has_facts(graphs_of(graphs)).await?
             {
-                operations.by_ref().take(skips.ok_or_else(|| no_source(graph))?).for_each(drop);
+                operations.by_ref().take(skips.ok_or_else(|| no_source(graphs))?).for_each(drop);
             }
             self.operation(update, position, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
@@ -475,8 +475,8 @@ impl<'p> Plan<'p> {
         self.change(Change::Insert, inserts).await
     }
 
-    async fn has_facts(&mut self, graph: &NamedNode) -> Result<bool, QueryError> {
-        let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
+    async fn has_facts(&mut self, graph: In) -> Result<bool, QueryError> {
+        let pattern = Pattern { subject: None, predicate: None, object: None, graph };
         self.prepare_to_read(pattern).await?;
         self.reads.record(&pattern);
         Ok(!Overlay::new(self.source, &self.planned)
@@ -488,7 +488,7 @@ impl<'p> Plan<'p> {
 
     /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
     async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
-        if !self.has_facts(graph).await? {
+        if !self.has_facts(named(graph)).await? {
             return Ok(());
         }
         let advice = "write CREATE SILENT GRAPH to go on in that case. Nothing was changed";
@@ -643,9 +643,19 @@ fn reads(operation: &Operation) -> bool {
     }
 }
 
-fn no_source(graph: &NamedNode) -> QueryError {
-    let advice = "check its name, or write SILENT to skip the operation. Nothing was changed";
-    QueryError::Invalid(format!("No such graph: <{:.200}> has no facts; {advice}", graph.as_str()))
+fn no_source(graphs: &Graphs) -> QueryError {
+    let why = match graphs {
+        Graphs::One(graph) => {
+            format!("No such graph: <{:.200}> has no facts; check its name", graph.as_str())
+        }
+        Graphs::Default => "the default graph has no facts: use CLEAR to empty the target".into(),
+        Graphs::Named | Graphs::All => {
+            "no named graph has facts: use CLEAR to empty the target".into()
+        }
+    };
+    QueryError::Invalid(format!(
+        "{why}, or write SILENT to skip the operation. Nothing was changed"
+    ))
 }
 
 fn named(graph: &NamedNode) -> In {

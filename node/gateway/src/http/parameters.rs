@@ -1,4 +1,4 @@
-//! Parameters in the URL and in forms. Unknown ones are usually ignored: clients add their own.
+//! Parameters in the URL and in forms. [Routes](crate::routes::parameters) say which they know.
 
 use crate::http::problem::Problem;
 use beam_wire::Code;
@@ -92,16 +92,9 @@ impl Parameters {
             .filter_map(move |own| Some((own.name.strip_prefix(prefix)?, own.value.as_str())))
     }
 
-    /// Refuses unknown parameters, where a misspelt one would do harm.
-    pub fn only(&self, known: &[&str]) -> Result<(), Problem> {
-        let Some(unknown) = self.0.iter().find(|own| !known.contains(&own.name.as_str())) else {
-            return Ok(());
-        };
-        let name: String = unknown.name.chars().take(100).collect();
-        Err(Problem::invalid(format!(
-            "the parameter {name:?} is unknown: use only {}",
-            known.join(", ")
-        )))
+    /// All names and values. They do not count as used.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|own| (own.name.as_str(), own.value.as_str()))
     }
 
     /// The value of a parameter that may be given once at most.

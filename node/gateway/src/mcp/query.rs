@@ -50,9 +50,6 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     let labels = Labels::new();
     let mut output = Output::new(answer.version(), written.prefixes(), &labels);
 
-    if let Some(warning) = written.warning_about_tags() {
-        output.say(format!("Warning: {warning}"));
-    }
     match answer.shape() {
         Shape::Boolean(value) => output.say(value.to_string()),
         Shape::Graph => output.say("\nsubject\tpredicate\tobject"),

@@ -40,8 +40,6 @@ pub(crate) async fn serve(
     body: Incoming,
 ) -> Result<Response, Problem> {
     let mcp = exchange.gateway.mcp;
-    // Other parameters of `/sparql` would change the queries that the tools make.
-    exchange.parameters.only(&["timeout"])?;
     let content = read_body(exchange, body).await?;
 
     let Message { reply, method, parameters } =

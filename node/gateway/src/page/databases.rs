@@ -47,7 +47,6 @@ pub async fn size(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// Copies the database `from`, as it was `at` a version, into the new database `to`.
 pub async fn copy(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    exchange.parameters.only(&["from", "to", "at", "timeout"])?;
     let name = |parameter| -> Result<DatabaseName, Problem> {
         Ok(exchange.parameters.required(parameter)?.parse()?)
     };

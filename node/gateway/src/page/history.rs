@@ -89,17 +89,6 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
     if let Some(graph) = named_graph(&subset, Right::WriteAll, exchange)? {
         exchange.may_write(graph)?;
     }
-    // To overlook `plan` or `graph` would undo more than the caller wants.
-    exchange.parameters.only(&[
-        "after",
-        "until",
-        "load",
-        "graph",
-        "subject",
-        "plan",
-        "conflicts",
-        "timeout",
-    ])?;
     if exchange.has_content(body).await? {
         return Err(Problem::invalid("a revert takes no body: put its parameters into the URL"));
     }

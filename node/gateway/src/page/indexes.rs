@@ -77,7 +77,6 @@ pub async fn remove(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// The kind and the predicate that a request names.
 fn named<'e>(exchange: &'e Exchange<'_>) -> Result<(Kind, &'e str), Problem> {
-    exchange.parameters.only(&["kind", "predicate", "analyzer", "timeout"])?;
     let kind = match exchange.parameters.required("kind")? {
         "text" => Kind::Text,
         "spatial" => Kind::Spatial,

@@ -1,8 +1,8 @@
 //! The one way into a handler: finds the row of a request, and does all that the row says.
 //!
 //! The checks come in this order: Host, Origin, credential, database, method, places, size, right,
-//! and the headers that the route cannot honour. Until its response has ended, the request is
-//! [listed](crate::pipeline::running), and ends with its caller's rights.
+//! and the parameters and headers that the route cannot honour. Until its response has ended, the
+//! request is [listed](crate::pipeline::running), and ends with its caller's rights.
 
 use crate::access::{Caller, Sender};
 use crate::gateway::Gateway;
@@ -20,7 +20,7 @@ use crate::pipeline::{key, precondition, reserve};
 use crate::protocols::fuseki::datasets;
 use crate::protocols::rdf4j::WriteStep;
 use crate::rights::Right;
-use crate::routes::{About, Address, Effect, Errors, Handler};
+use crate::routes::{About, Address, Effect, Errors, Handler, parameters};
 use crate::site::{self, Readers};
 use beam_control::telemetry::traces::{self, Span};
 use beam_wire::{DatabaseName, Position};
@@ -244,6 +244,7 @@ async fn follow_row(exchange: &mut Exchange<'_>, mut body: Incoming) -> Result<R
         exchange.caller.require(right)?;
     }
 
+    parameters::check(&exchange.parameters, route.parameters, route.unknown)?;
     match route.effect {
         Effect::Reads | Effect::Writes => {}
         Effect::Reports | Effect::WritesPlainly => precondition::refuse(exchange)?,

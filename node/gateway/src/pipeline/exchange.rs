@@ -11,6 +11,7 @@ use crate::pipeline::audit::Record;
 use crate::pipeline::running::Ticket;
 use crate::pipeline::settings_cache::SettingsCache;
 use crate::routes::Route;
+use crate::routes::parameters::{self, Names, Unknown};
 use beam_client::Client;
 use beam_engine::Peer;
 use beam_wire::env::Env;
@@ -59,6 +60,11 @@ impl Exchange<'_> {
             || self.head.headers.get(USER_AGENT).is_some_and(|agent| agent == "beam-rdf");
         let is_own = || is_python() || self.parameters.all("dialect").any(|name| name == "beam");
         self.route.peer(self.prefix_bytes > 0).filter(|_| !is_own())
+    }
+
+    /// Refuses the parameters that the row knows only for other kinds of requests.
+    pub fn know_only(&self, known: &[Names]) -> Result<(), Problem> {
+        parameters::check(&self.parameters, known, Unknown::Refused)
     }
 
     pub fn is_for_fuseki(&self) -> bool {

@@ -19,6 +19,7 @@ use crate::pipeline::upload::{self, BATCH_BYTES, Findings, WAITING_MAX};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered, write};
 use crate::protocols::store::request;
 use crate::rights::Right;
+use crate::routes::parameters;
 use crate::share::Work;
 use beam_client::{Builder, BulkTransaction, FactChange};
 use beam_client_core::Advance;
@@ -41,9 +42,6 @@ const FORM: &str = "application/x-www-form-urlencoded";
 /// The memory for the rows of one patch, unless its token has less.
 const MEMORY_BYTES: u64 = 128 << 20;
 
-/// With a misspelt `source` or `graph`, a patch would be applied twice, or to another graph.
-const PARAMETERS: [&str; 9] =
-    ["graph", "default", "dataset", "timeout", "source", "from", "to", "odd-terms", "literals"];
 const POSITION_BYTES_MAX: usize = 2048;
 
 /// Whether a request to the graph store is a patch by its method or its media type.
@@ -61,7 +59,7 @@ pub async fn serve(
     subject: Subject<'_>,
     body: Incoming,
 ) -> Result<Response, Problem> {
-    exchange.parameters.only(&PARAMETERS)?;
+    exchange.know_only(parameters::PATCH)?;
     let (advance, encoding) = (advance(exchange)?, encoding(exchange)?);
     let mut patch = Patch {
         exchange,

@@ -18,11 +18,6 @@ const SKIP_UNUSABLE: &str = "skip-unusable-shapes";
 
 /// Answers with the report, whether the data conforms or not.
 pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    let of_fuseki: &[&str] = if exchange.is_for_fuseki() { &["default", "target"] } else { &[] };
-    exchange.parameters.only(
-        &[&["graph", "at", "max-age", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki]
-            .concat(),
-    )?;
     negotiate::triples(exchange)?;
     let target = exchange
         .parameters

@@ -13,9 +13,12 @@ use crate::pipeline::read::{Wanted, read};
 use crate::pipeline::write::{Change, write};
 use crate::protocols::{bindings, description, rdf4j, tags};
 use crate::rights::Right;
+use crate::routes::parameters::{self, Unknown};
 use crate::share::{Permit, Work};
 use beam_client::{ClientError, Dataset, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
-use beam_engine::{Dialect, Limits, MEMORY_BYTES, QueryError, Request, Resources, Text, decode};
+use beam_engine::{
+    Dialect, Limits, MEMORY_BYTES, Peer, QueryError, Request, Resources, Text, decode,
+};
 use beam_wire::env::Control;
 use beam_wire::own::is_own_statement;
 use beam_wire::{Code, Term};
@@ -253,13 +256,27 @@ pub fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e 
         exchange.record.text(if query.is_some() { "query" } else { "update" }, text);
         exchange.record.bindings(exchange.parameters.with_prefix('$'));
     }
-    match (query, update) {
+    let (request, text) = match (query, update) {
         (Some(_), Some(_)) => {
-            Err(Problem::invalid("the request has a query and an update: send only one"))
+            return Err(Problem::invalid("the request has a query and an update: send only one"));
         }
-        (Some(query), None) => Ok(Some((Request::Query, query))),
-        (None, update) => Ok(update.map(|update| (Request::Update, update))),
-    }
+        (Some(query), None) => (Request::Query, query),
+        (None, Some(update)) => (Request::Update, update),
+        (None, None) => return Ok(None),
+    };
+    check_parameters(exchange, request)?;
+    Ok(Some((request, text)))
+}
+
+/// A form has further parameters, and those of an update mean nothing to a query.
+fn check_parameters(exchange: &Exchange<'_>, request: Request) -> Result<(), Problem> {
+    let (known, unknown) = match (request, rdf4j::serves(exchange)) {
+        (Request::Query, false) => (parameters::QUERY, Unknown::IgnoredIfHarmless),
+        (Request::Query, true) => (parameters::rdf4j::QUERY, Unknown::IgnoredIfHarmless),
+        (Request::Update, false) => (parameters::UPDATE, Unknown::Refused),
+        (Request::Update, true) => (parameters::rdf4j::UPDATE, Unknown::Refused),
+    };
+    parameters::check(&exchange.parameters, known, unknown)
 }
 
 fn no_operation() -> Problem {
@@ -294,12 +311,7 @@ pub async fn run_query(
 
     let begin = |position| async move {
         match tags::query(exchange, statement, position).await {
-            Ok((answer, run)) => {
-                let version = answer.version();
-                Ok((version, async move {
-                    Ok(tags::with_notice(results::respond(exchange, answer, ()).await?, &run))
-                }))
-            }
+            Ok(answer) => Ok((answer.version(), results::respond(exchange, answer, ()))),
             Err(error) => Err(Box::pin(explain(exchange, Request::Query, text, error)).await),
         }
     };
@@ -326,9 +338,7 @@ pub async fn run_update(
 ) -> Result<Response, Problem> {
     let reply = Reply::of(exchange, endpoint);
     match write(exchange, Change::Update(statement, timeout)).await {
-        Ok(written) => {
-            Ok(written.label(tags::with_notice(reply.respond(&written.committed), statement)))
-        }
+        Ok(written) => Ok(written.label(reply.respond(&written.committed))),
         Err(problem) => Err(explain(exchange, Request::Update, &statement.sparql, problem).await),
     }
 }
@@ -422,6 +432,9 @@ pub fn statement(
     let infers =
         exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
     let deletes_from_all = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(false);
+    // RDF4J's own store ignores such bindings, and its frameworks share them among queries.
+    let is_lenient = exchange.peer() == Some(Peer::Rdf4j) && request == Request::Query;
+    let allows_unused = exchange.parameters.switch("allow-unused-bindings")?.unwrap_or(is_lenient);
 
     let has_triples = text.contains("<<") || text.contains("{|");
     let dialect = Dialect {
@@ -436,6 +449,7 @@ pub fn statement(
     statement.scope.dataset = dataset;
     statement.bindings = bindings::of(&exchange.parameters)?;
     Ok(statement
+        .allow_unused_bindings(allows_unused)
         .infer(infers)
         .union_default_graph(is_union)
         .delete_from_all_graphs(deletes_from_all))

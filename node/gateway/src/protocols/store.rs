@@ -20,6 +20,7 @@ use crate::pipeline::upload::{self, Destination, Upload, Uploaded};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered};
 use crate::protocols::{patch, sparql};
 use crate::rights::Right;
+use crate::routes::parameters;
 use crate::share::Work;
 use beam_client::{DEFAULT_GRAPH, Statement, UNION_GRAPH};
 use beam_rdf::convert::check_iri;
@@ -32,10 +33,6 @@ use serde_json::json;
 
 /// All stated facts outside of the settings and the shapes, which GRAPH with a variable skips.
 const ALL_QUADS: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
-
-/// The parameters of a request for the whole database. With a misspelt `graph`, a PUT would replace
-/// all graphs.
-const DATASET_PARAMETERS: [&str; 5] = ["at", "max-age", "timeout", "output", "file"];
 
 /// What a URL names.
 enum Resource {
@@ -107,12 +104,16 @@ pub async fn write(
             Err(Problem::method("GET, HEAD, PUT, POST, PATCH"))
         }
         _ => {
-            let mut graphs = Graphs {
-                exchange,
-                target: &target,
-                body: Some(body),
-                uploaded: Uploaded::default(),
+            let body = if method == Method::DELETE {
+                exchange.know_only(&[parameters::GRAPH])?;
+                refuse_content(exchange, body).await?;
+                None
+            } else {
+                exchange.know_only(parameters::UPLOAD)?;
+                Some(body)
             };
+            let mut graphs =
+                Graphs { exchange, target: &target, body, uploaded: Uploaded::default() };
             let written =
                 crate::pipeline::write::write(exchange, Change::Facts(subject, &mut graphs))
                     .await?;
@@ -127,6 +128,17 @@ pub async fn write(
             Ok(written.label(graphs.respond(endpoint, &written.committed)))
         }
     }
+}
+
+/// The facts of a body would seem to be all that is deleted.
+async fn refuse_content(exchange: &Exchange<'_>, body: Incoming) -> Result<(), Problem> {
+    if exchange.has_content(body).await? {
+        return Err(Problem::invalid(
+            "a DELETE removes a whole graph, and takes no body: to delete some facts, send DELETE \
+             DATA or a patch. Nothing was changed",
+        ));
+    }
+    Ok(())
 }
 
 fn no_graph() -> Problem {
@@ -160,16 +172,7 @@ fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
 
 fn fuseki_target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     match (exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
-        (None, None) => {
-            let advice = |problem| {
-                Problem::invalid(format!("{problem}, or name a graph with `graph` or `default`"))
-            };
-            exchange
-                .parameters
-                .only(&[&DATASET_PARAMETERS[..], &upload::PARAMETERS].concat())
-                .map_err(advice)?;
-            Ok(Resource::Dataset)
-        }
+        (None, None) => Ok(Resource::Dataset),
         (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Resource::Graph(None)),
         (Some("union" | UNION_GRAPH), None) => Ok(Resource::Union),
         (Some(iri), None) => {
@@ -240,8 +243,7 @@ impl Facts for Graphs<'_> {
     fn gather<'a>(&'a mut self, draft: &'a mut Draft) -> BoxFuture<'a, Result<Gathered, Problem>> {
         Box::pin(async move {
             let exchange = self.exchange;
-            let has_body = exchange.head.method != Method::DELETE;
-            let upload = match self.body.take().filter(|_| has_body) {
+            let upload = match self.body.take() {
                 Some(body) => Some(Upload::of_url_or_body(exchange, body).await?),
                 None => None,
             };
@@ -252,6 +254,13 @@ impl Facts for Graphs<'_> {
             }
 
             let Uploaded { facts, triples, prefixes, content, .. } = &mut self.uploaded;
+            // The protocol lets a PUT empty a graph.
+            if *facts == 0 && exchange.parameters.switch("allow-empty")? == Some(false) {
+                return Err(Problem::invalid(
+                    "the upload has no facts, and would empty the graph: allow that with \
+                     allow-empty. Nothing was changed",
+                ));
+            }
             let (request, prefixes) =
                 (request(exchange, content.finalize()), std::mem::take(prefixes));
             Ok(Gathered {

@@ -1,19 +1,15 @@
-//! The case of language tags: the setting `language-tags`, and the notice for a comparison that is
-//! never true.
+//! The setting `language-tags`, which says in which case results have their tags.
 //!
 //! Reading the setting takes a call, so a request asks for it only if its text or its result
 //! depends on it.
 
-use crate::http::body::Response;
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::resolve;
 use beam_client::{Answer, ClientError, LanguageTags, Row, Statement};
-use beam_engine::{Dialect, TagUse, tag_use, usual_case};
+use beam_engine::{Dialect, shows_tags, usual_case};
 use beam_wire::{Position, Term, Version};
 use futures::future::BoxFuture;
-use hyper::header::HeaderValue;
-use std::borrow::Cow;
 
 /// Gives the tags of a result the case that its version has in the settings.
 pub enum Case {
@@ -53,19 +49,18 @@ fn tag_of(term: &mut Term) -> Option<&mut String> {
     }
 }
 
-/// Begins a query with the setting of the version that it reads. Returns the statement as it has
-/// run, too.
+/// Begins a query with the setting of the version that it reads.
 ///
 /// It runs with the setting that was read last, and again if that was outdated. So it waits only
 /// once for the latest version.
-pub async fn query<'s>(
+pub async fn query(
     exchange: &Exchange<'_>,
-    statement: &'s Statement,
+    statement: &Statement,
     at: Position,
-) -> Result<(Answer, Cow<'s, Statement>), Problem> {
+) -> Result<Answer, Problem> {
     let client = exchange.client()?;
-    if !depends_on_case(statement) {
-        return Ok((client.query_statement(statement, at).await?, Cow::Borrowed(statement)));
+    if !shows_tags(&statement.sparql) {
+        return Ok(client.query_statement(statement, at).await?);
     }
     let trying = async {
         let guess = exchange
@@ -79,21 +74,18 @@ pub async fn query<'s>(
         let version = answer.version();
         let case = exchange.known.settings(&client, version).await?.language_tags;
         if case == guess {
-            return Ok((answer, Cow::Owned(guessed)));
+            return Ok(answer);
         }
         drop(answer);
         let statement = with_case(guessed, case);
-        Ok((
-            client.query_statement(&statement, Position::Exact(version)).await?,
-            Cow::Owned(statement),
-        ))
+        Ok(client.query_statement(&statement, Position::Exact(version)).await?)
     };
     Box::pin(trying).await
 }
 
 /// Gives an update, or a step of a transaction, the latest setting.
 pub async fn complete(exchange: &Exchange<'_>, statement: Statement) -> Result<Statement, Problem> {
-    if !depends_on_case(&statement) {
+    if !shows_tags(&statement.sparql) {
         return Ok(statement);
     }
     let version = resolve(exchange, Position::Latest).await?.version;
@@ -101,25 +93,6 @@ pub async fn complete(exchange: &Exchange<'_>, statement: Statement) -> Result<S
         statement,
         exchange.known.settings(&exchange.client()?, version).await?.language_tags,
     ))
-}
-
-/// Adds the notice, if the statement compares LANG with a tag that it never returns.
-pub fn with_notice(mut response: Response, statement: &Statement) -> Response {
-    let (dialect, text) = Dialect::of(&statement.sparql);
-    if dialect.peer.is_none()
-        && !dialect.has_usual_case
-        && matches!(tag_use(text), TagUse::Capitals(_))
-    {
-        response
-            .headers_mut()
-            .entry(crate::http::notice::NOTICE)
-            .or_insert(HeaderValue::from_static("language_case"));
-    }
-    response
-}
-
-fn depends_on_case(statement: &Statement) -> bool {
-    tag_use(&statement.sparql) != TagUse::Indifferent
 }
 
 fn with_case(mut statement: Statement, case: LanguageTags) -> Statement {

@@ -7,6 +7,7 @@
 
 mod address;
 pub mod examples;
+pub(crate) mod parameters;
 mod table;
 
 pub(crate) use address::Address;
@@ -21,6 +22,7 @@ use beam_engine::Peer;
 use futures::future::BoxFuture;
 use hyper::Method;
 use hyper::http::request::Parts;
+use parameters::{Names, Unknown};
 
 /// One row.
 #[derive(Clone, Copy)]
@@ -36,6 +38,9 @@ pub(crate) struct Route {
     pub handler: Handler,
     pub effect: Effect,
     pub about: About,
+    /// The parameters that it knows.
+    pub parameters: &'static [Names],
+    pub unknown: Unknown,
     /// Anonymous callers may use it, within their rights.
     pub is_public: bool,
     pub right: Option<Right>,
@@ -144,7 +149,24 @@ impl Route {
         effect: Effect,
         serve: ForCaller,
     ) -> Route {
-        Route { mount, methods, effect, ..Route::open(family, path, Handler::Caller(serve)) }
+        let unknown = match effect {
+            Effect::Writes | Effect::WritesPlainly | Effect::WritesInTransaction => {
+                Unknown::Refused
+            }
+            Effect::Reads | Effect::Reports | Effect::Steps => Unknown::IgnoredIfHarmless,
+        };
+        let parameters: &[Names] = match effect {
+            Effect::Reads => &[parameters::VERSION, parameters::FORMAT],
+            _ => &[],
+        };
+        Route {
+            mount,
+            methods,
+            effect,
+            parameters,
+            unknown,
+            ..Route::open(family, path, Handler::Caller(serve))
+        }
     }
 
     /// A route at the root that needs no caller.
@@ -158,6 +180,8 @@ impl Route {
             handler,
             effect: Effect::Reports,
             about: About::Database,
+            parameters: &[],
+            unknown: Unknown::IgnoredIfHarmless,
             is_public: false,
             right: None,
             work: None,
@@ -176,6 +200,24 @@ impl Route {
 
     const fn about(self, about: About) -> Route {
         Route { about, ..self }
+    }
+
+    const fn knows(self, parameters: &'static [Names]) -> Route {
+        Route { parameters, ..self }
+    }
+
+    /// For a route that changes nothing, and whose clients add no parameters of their own.
+    const fn knows_only(self, parameters: &'static [Names]) -> Route {
+        Route { parameters, unknown: Unknown::Refused, ..self }
+    }
+
+    /// For queries and updates. The check is repeated when the body has shown which one it is.
+    const fn takes_sparql(self) -> Route {
+        Route {
+            parameters: parameters::QUERY_OR_UPDATE,
+            unknown: Unknown::IgnoredIfHarmless,
+            ..self
+        }
     }
 
     const fn public(self) -> Route {

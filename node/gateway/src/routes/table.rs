@@ -4,6 +4,7 @@
 use super::About::{Cluster, NewDatabase, UnreadDatabase};
 use super::Effect::{Reads, Reports, Steps, Writes, WritesInTransaction, WritesPlainly};
 use super::Mount::{Administration, Database, Dataset, GraphDb, Repository, Root};
+use super::parameters::{self, DOWNLOAD, FORMAT, SPAN, SUBSET, UPLOAD_OR_PATCH, VERSION};
 use super::{Answering, Errors, Family, Handler, Route};
 use crate::http::body::Incoming;
 use crate::page::{self, databases, emptied, history, indexes, plan, running, settings};
@@ -71,32 +72,38 @@ pub static ROUTES: &[Route] = &[
     Route::new(&SPARQL, Database, ("GET, HEAD", "/sparql"), Reads, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Both, body))
     })
+    .takes_sparql()
     .public()
     .example("?query=ASK%7B%7D", NO_BODY),
     Route::new(&SPARQL, Database, ("POST", "/sparql"), Writes, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Both, body))
     })
+    .takes_sparql()
     .public()
     .example("", UPDATE),
     Route::new(&SPARQL, Dataset, ("GET, HEAD, POST", "/query"), Reads, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Query, body))
     })
+    .takes_sparql()
     .public()
     .example("?query=ASK%7B%7D", NO_BODY),
     Route::new(&SPARQL, Dataset, ("POST", "/update"), Writes, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Update, body))
     })
+    .takes_sparql()
     .public()
     .example("", UPDATE),
     Route::new(&SPARQL, Dataset, ("GET, HEAD", ""), Reads, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Dataset, body))
     })
+    .takes_sparql()
     .when(sparql::is_sent)
     .public()
     .example("?query=ASK%7B%7D", NO_BODY),
     Route::new(&SPARQL, Dataset, ("POST", ""), Writes, |exchange, body| {
         Box::pin(sparql::serve(exchange, Sparql::Dataset, body))
     })
+    .takes_sparql()
     .when(sparql::is_sent)
     .public()
     .example("", UPDATE),
@@ -104,6 +111,7 @@ pub static ROUTES: &[Route] = &[
     Route::new(&STORE, Database, ("GET, HEAD", "/store"), Reads, |exchange, _| {
         Box::pin(store::read(exchange, Store::Own))
     })
+    .knows(DOWNLOAD)
     .public()
     .example("?graph=urn:g", NO_BODY),
     Route::new(
@@ -113,11 +121,13 @@ pub static ROUTES: &[Route] = &[
         Writes,
         |exchange, body| Box::pin(store::write(exchange, Store::Own, body)),
     )
+    .knows(UPLOAD_OR_PATCH)
     .needs(Right::Write)
     .example("?graph=urn:g", TURTLE),
     Route::new(&STORE, Database, ("GET, HEAD", "/store/*"), Reads, |exchange, _| {
         Box::pin(store::read(exchange, Store::Own))
     })
+    .knows(DOWNLOAD)
     .public()
     .example("unknown", NO_BODY),
     Route::new(
@@ -127,58 +137,69 @@ pub static ROUTES: &[Route] = &[
         Writes,
         |exchange, body| Box::pin(store::write(exchange, Store::Own, body)),
     )
+    .knows(UPLOAD_OR_PATCH)
     .needs(Right::Write)
     .example("new", TURTLE),
     Route::new(&STORE, Dataset, ("GET, HEAD", "/data"), Reads, |exchange, _| {
         Box::pin(store::read(exchange, Store::Fuseki))
     })
+    .knows(DOWNLOAD)
     .public()
     .example("?graph=urn:g", NO_BODY),
     Route::new(&STORE, Dataset, ("PUT, POST, PATCH, DELETE", "/data"), Writes, |exchange, body| {
         Box::pin(store::write(exchange, Store::Fuseki, body))
     })
+    .knows(UPLOAD_OR_PATCH)
     .needs(Right::Write)
     .example("?graph=urn:g", TURTLE),
     Route::new(&STORE, Dataset, ("GET, HEAD", ""), Reads, |exchange, _| {
         Box::pin(store::read(exchange, Store::Fuseki))
     })
+    .knows(DOWNLOAD)
     .when(|head| !sparql::is_sent(head))
     .public()
     .example("?graph=urn:g", NO_BODY),
     Route::new(&STORE, Dataset, ("PUT, POST, PATCH, DELETE", ""), Writes, |exchange, body| {
         Box::pin(store::write(exchange, Store::Fuseki, body))
     })
+    .knows(UPLOAD_OR_PATCH)
     .when(|head| !sparql::is_sent(head))
     .needs(Right::Write)
     .example("?graph=urn:g", TURTLE),
     Route::new(&STORE, Dataset, ("GET, HEAD", "/get"), Reads, |exchange, _| {
         Box::pin(store::read(exchange, Store::Fuseki))
     })
+    .knows(DOWNLOAD)
     .public(),
     Route::new(&STORE, Dataset, ("POST", "/upload"), Writes, |exchange, body| {
         Box::pin(store::write(exchange, Store::Fuseki, body))
     })
+    .knows(UPLOAD_OR_PATCH)
     .needs(Right::Write)
     .example("", TURTLE),
     Route::new(&STORE, Dataset, ("POST, PATCH", "/patch"), Writes, |exchange, body| {
         Box::pin(store::write(exchange, Store::Patch, body))
     })
+    .knows(parameters::PATCH)
     .needs(Right::Write)
     .example("", PATCH),
     // Other routes of a database.
     Route::new(&SHACL, Database, ("POST", "/shacl"), Reads, |exchange, body| {
         Box::pin(shacl::serve(exchange, body))
     })
+    .knows_only(&[&["graph", "default", "target", "skip-unusable-shapes"], VERSION, FORMAT])
     .example("", SHAPES),
     Route::new(&OUTCOME, Database, ("GET, HEAD", "/outcome"), Reports, |exchange, _| {
         Box::pin(key::outcome(exchange))
     })
+    .knows(&[&["key", "source"]])
     .needs(Right::Write)
     .takes(Work::History)
     .example("?key=a", NO_BODY),
     Route::new(&CHANGES, Database, ("GET, HEAD", "/changes"), Reports, |exchange, _| {
         Box::pin(changes::serve(exchange))
     })
+    .knows_only(&[&changes::PARAMETERS])
     .needs(Right::ReadPast)
     .uncounted(),
     Route::new(&MCP, Database, ("POST", "/mcp"), WritesPlainly, |exchange, body| {
@@ -253,11 +274,13 @@ pub static ROUTES: &[Route] = &[
     Route::new(&API, Database, ("POST", "/api/settings"), WritesPlainly, |exchange, body| {
         Box::pin(settings::write(exchange, body))
     })
+    .knows(&[&["setting", "value", "union-default-graph"]])
     .needs(Right::ChangeSettings)
     .example("?setting=inference&value=rdfs", NO_BODY),
     Route::new(&API, Database, ("DELETE", "/api/settings"), WritesPlainly, |exchange, _| {
         Box::pin(settings::remove(exchange))
     })
+    .knows(&[&["setting"]])
     .needs(Right::ChangeSettings)
     .example("?setting=prefix.ex", NO_BODY),
     Route::new(&API, Database, ("GET, HEAD", "/api/indexes"), Reports, |exchange, _| {
@@ -267,11 +290,13 @@ pub static ROUTES: &[Route] = &[
     Route::new(&API, Database, ("POST", "/api/indexes"), WritesPlainly, |exchange, _| {
         Box::pin(indexes::add(exchange))
     })
+    .knows(&[&["kind", "predicate", "analyzer"]])
     .needs(Right::ChangeSettings)
     .example("?kind=spatial&predicate=urn:ex:p", NO_BODY),
     Route::new(&API, Database, ("DELETE", "/api/indexes"), WritesPlainly, |exchange, _| {
         Box::pin(indexes::remove(exchange))
     })
+    .knows(&[&["kind", "predicate", "analyzer"]])
     .needs(Right::ChangeSettings)
     .example("?kind=text&predicate=urn:ex:p", NO_BODY),
     Route::new(&API, Database, ("GET, HEAD", "/api/size"), Reports, |exchange, _| {
@@ -285,6 +310,7 @@ pub static ROUTES: &[Route] = &[
     Route::new(&API, Database, ("POST", "/api/copy"), WritesPlainly, |exchange, _| {
         Box::pin(databases::copy(exchange))
     })
+    .knows(&[&["from", "to", "at"]])
     .about(Cluster)
     .needs(Right::ManageDatabases)
     .takes(Work::Download)
@@ -296,32 +322,38 @@ pub static ROUTES: &[Route] = &[
     Route::new(&API, Database, ("GET, HEAD", "/api/history"), Reports, |exchange, _| {
         Box::pin(history::list(exchange))
     })
+    .knows(&[SUBSET, &["since", "until", "page", "limit"]])
     .takes(Work::History),
     Route::new(&API, Database, ("GET, HEAD", "/api/difference"), Reports, |exchange, _| {
         Box::pin(history::difference(exchange))
     })
+    .knows(&[SUBSET, SPAN, &["limit"]])
     .takes(Work::History)
     .example("?after={version}", NO_BODY),
     Route::new(&API, Database, ("POST", "/api/revert"), WritesPlainly, |exchange, body| {
         Box::pin(history::revert(exchange, body))
     })
+    .knows(&[SUBSET, SPAN, &["plan", "conflicts"]])
     .needs(Right::Write)
     .takes(Work::History)
     .example("?after={version}", NO_BODY),
     Route::new(&API, Database, ("POST", "/api/plan"), Reads, |exchange, body| {
         Box::pin(plan::plan(exchange, body))
     })
+    .takes_sparql()
     .public()
     .example("", QUERY),
     Route::new(&API, Database, ("POST", "/api/emptied"), Reports, |exchange, body| {
         Box::pin(emptied::emptied(exchange, body))
     })
+    .takes_sparql()
     .about(UnreadDatabase)
     .needs(Right::Write)
     .example("", UPDATE),
     Route::new(&API, Database, ("POST", "/api/check"), Reports, |exchange, body| {
         Box::pin(sparql::check(exchange, body))
     })
+    .takes_sparql()
     .about(UnreadDatabase)
     .public()
     .example("", QUERY),
@@ -345,6 +377,7 @@ pub static ROUTES: &[Route] = &[
     Route::new(&FUSEKI, Administration, ("POST", "/datasets"), WritesPlainly, |exchange, _| {
         Box::pin(datasets::create(exchange))
     })
+    .knows(&[&["dbName", "dbType", "language-tags", "union-default-graph"]])
     .about(NewDatabase)
     .needs(Right::ManageDatabases)
     .example("", NEW_DATASET),
@@ -425,6 +458,7 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Repository, ("GET, HEAD, POST", ""), Reads, |exchange, body| {
         Box::pin(operation::query(exchange, body))
     })
+    .knows(parameters::rdf4j::QUERY)
     .public()
     .example("?query=ASK%7B%7D", NO_BODY),
     Route::new(&RDF4J, Repository, ("PUT", ""), WritesPlainly, |exchange, body| {
@@ -452,47 +486,57 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/statements"), Reads, |exchange, _| {
         Box::pin(statements::read(exchange, Form::Facts, Selection::of_parameters))
     })
+    .knows(parameters::rdf4j::READ)
     .public(),
     Route::new(&RDF4J, Repository, ("POST", "/statements"), Writes, |exchange, body| {
         Box::pin(operation::update(exchange, body))
     })
+    .knows(parameters::rdf4j::UPDATE)
     .when(operation::is_update)
     .needs(Right::Write)
     .example("", UPDATE),
     Route::new(&RDF4J, Repository, ("PUT, POST", "/statements"), Writes, |exchange, body| {
         Box::pin(statements::upload(exchange, Selection::of_parameters, body))
     })
+    .knows(parameters::rdf4j::UPLOAD)
     .needs(Right::Write)
     .example("", TURTLE),
     Route::new(&RDF4J, Repository, ("DELETE", "/statements"), Writes, |exchange, body| {
         Box::pin(statements::delete(exchange, Selection::of_parameters, body))
     })
+    .knows(parameters::rdf4j::DELETE)
     .needs(Right::Write),
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/size"), Reads, |exchange, _| {
         Box::pin(statements::read(exchange, Form::Size, Selection::of_parameters))
     })
+    .knows(parameters::rdf4j::READ)
     .public(),
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/contexts"), Reads, |exchange, _| {
         Box::pin(statements::read(exchange, Form::Graphs, Selection::of_all))
     })
+    .knows(parameters::rdf4j::READ)
     .public(),
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/rdf-graphs"), Reads, |exchange, _| {
         Box::pin(statements::read(exchange, Form::Graphs, Selection::of_all))
     })
+    .knows(parameters::rdf4j::READ)
     .public(),
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/rdf-graphs/*"), Reads, |exchange, _| {
         Box::pin(statements::read(exchange, Form::Facts, Selection::of_graph_store))
     })
+    .knows(parameters::rdf4j::READ_GRAPH)
     .public()
     .example("service?graph=urn:g", NO_BODY),
     Route::new(&RDF4J, Repository, ("PUT, POST", "/rdf-graphs/*"), Writes, |exchange, body| {
         Box::pin(statements::upload(exchange, Selection::of_graph_store, body))
     })
+    .knows(parameters::rdf4j::UPLOAD_GRAPH)
     .needs(Right::Write)
     .example("service?graph=urn:g", TURTLE),
     Route::new(&RDF4J, Repository, ("DELETE", "/rdf-graphs/*"), Writes, |exchange, body| {
         Box::pin(statements::delete(exchange, Selection::of_graph_store, body))
     })
+    .knows(parameters::rdf4j::DELETE_GRAPH)
     .needs(Right::Write)
     .example("service?graph=urn:g", NO_BODY),
     // `/namespaces/` is the empty prefix, and a DELETE there must not remove all prefixes.
@@ -529,6 +573,7 @@ pub static ROUTES: &[Route] = &[
         Reports,
         |exchange, body| Box::pin(transaction::serve(exchange, body)),
     )
+    .knows(parameters::rdf4j::READING_STEP)
     .when(transaction::only_reads)
     .example("{transaction}?action=SIZE", NO_BODY),
     Route::new(
@@ -538,6 +583,7 @@ pub static ROUTES: &[Route] = &[
         WritesPlainly,
         |exchange, body| Box::pin(transaction::serve(exchange, body)),
     )
+    .knows(parameters::rdf4j::LAST_STEP)
     .when(transaction::commits)
     .example("{transaction}?action=COMMIT", NO_BODY),
     Route::new(
@@ -547,6 +593,7 @@ pub static ROUTES: &[Route] = &[
         Reports,
         |exchange, body| Box::pin(transaction::serve(exchange, body)),
     )
+    .knows(parameters::rdf4j::LAST_STEP)
     .when(transaction::rolls_back)
     .example("{transaction}?action=ROLLBACK", NO_BODY),
     // An unknown action may be a mistyped write.
@@ -557,6 +604,7 @@ pub static ROUTES: &[Route] = &[
         WritesInTransaction,
         |exchange, body| Box::pin(transaction::serve(exchange, body)),
     )
+    .knows(parameters::rdf4j::WRITING_STEP)
     .example("{transaction}?action=ADD", TURTLE),
     Route::new(&RDF4J, Repository, ("", "*"), Reports, |_, _| {
         Box::pin(async { Err(rdf4j::unknown()) })
@@ -590,6 +638,7 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Root, ("POST", "/rest/repositories"), WritesPlainly, |exchange, body| {
         Box::pin(graphdb::create(exchange, body))
     })
+    .knows(&[&["location"]])
     .about(Cluster)
     .needs(Right::ManageDatabases)
     .example("", NEW_REPOSITORY),
@@ -600,11 +649,13 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, GraphDb, ("PUT", ""), WritesPlainly, |exchange, body| {
         Box::pin(graphdb::put(exchange, body))
     })
+    .knows(&[&["location"]])
     .needs(Right::ManageDatabases)
     .example("-new", NEW_REPOSITORY),
     Route::new(&RDF4J, GraphDb, ("DELETE", ""), WritesPlainly, |exchange, body| {
         Box::pin(graphdb::drop_database(exchange, body))
     })
+    .knows(&[&["location"]])
     .needs(Right::ManageDatabases),
     Route::new(&RDF4J, GraphDb, ("", "*"), Reports, |_, _| {
         Box::pin(async { Err(graphdb::unknown()) })

@@ -14,6 +14,17 @@ use crate::words::{self, UPDATES};
 use oxrdf::NamedNode;
 use std::collections::HashMap;
 
+/// The graph that must have facts. A misspelt source, or a repeated MOVE, would empty the target.
+fn required_source(operation: &Operation) -> Option<Graphs> {
+    match operation {
+        Operation::Transfer { from: Some(graph), .. } => Some(Graphs::One(graph.clone())),
+        Operation::Transfer { kind: Transfer::Copy | Transfer::Move, to: Some(_), .. } => {
+            Some(Graphs::Default)
+        }
+        _ => None,
+    }
+}
+
 impl Parser<'_> {
     /// Reads a whole update. One without operations is valid.
     pub(super) fn update(&mut self) -> Read<Update> {
@@ -35,11 +46,8 @@ impl Parser<'_> {
             self.scope.clear();
             let silent = self.is_word("SILENT");
             let operation = self.operation(keyword)?;
-            if let Operation::Transfer { from: Some(graph), .. } = &operation
-                && self.is_for(Peer::Fuseki)
-            {
-                operations
-                    .push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
+            if let Some(graphs) = required_source(&operation) {
+                operations.push(Operation::Require { graphs, skips: silent.then_some(1) });
             }
             operations.push(operation);
             places.push(OperationSpan { prologue, start, end: self.text.len() - self.end });

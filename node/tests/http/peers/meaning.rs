@@ -71,20 +71,12 @@ fn the_case_of_a_tag_matches_at_a_peer_and_is_a_notice_elsewhere() {
             .replace(['\t', '\n', '"'], "")
     };
 
-    [FUSEKI, RDF4J].into_iter().for_each(all_match);
-    assert_eq!(found(OWN, conditions[0]).rows(), "");
-    for condition in [conditions[0], conditions[2], "STR(LANG(?l)) = 'en-GB'"] {
-        assert_eq!(
-            found(OWN, condition).expect(200).header("beam-notice"),
-            "language_case",
-            "{condition}"
-        );
-    }
-    assert_eq!(found(FUSEKI, conditions[0]).expect(200).header("beam-notice"), "");
+    [OWN, FUSEKI, RDF4J].into_iter().for_each(all_match);
     assert_eq!(tags(FUSEKI), "?l?tagcolour@en-gben-gbx@zh-hant-x-abzh-hant-x-ab");
-    let warned =
-        home.command("query").arg("ASK { ?s ?p ?l FILTER(LANG(?l) = 'en-GB') }").output().unwrap();
-    assert!(String::from_utf8_lossy(&warned.stderr).contains("LANG never returns 'en-GB'"));
+    let others =
+        "DELETE { ?s ?p ?l } WHERE { ?s ?p ?l FILTER(LANG(?l) != 'en-GB' && STR(?l) = 'colour') }";
+    home.command("update").arg(others).output().unwrap();
+    all_match(OWN);
 
     home.run("config set language-tags usual").unwrap();
     for path in [OWN, FUSEKI, RDF4J] {
@@ -101,7 +93,7 @@ fn the_case_of_a_tag_matches_at_a_peer_and_is_a_notice_elsewhere() {
 }
 
 #[test]
-fn fuseki_keeps_the_target_of_a_missing_graph() {
+fn a_missing_source_does_not_empty_its_target() {
     let home = Home::small();
     let beam = home.dev();
     let all = || facts(beam.get("/db/default/data"));
@@ -129,8 +121,13 @@ fn fuseki_keeps_the_target_of_a_missing_graph() {
     )
     .expect(204);
     assert_eq!(all(), "<a> <p> <b> <i> .");
-    beam.update("COPY <urn:typo> TO <urn:i>").expect(204);
-    assert_eq!(all(), "");
+    for path in [OWN, STATEMENTS] {
+        let refusal = |text| update(&beam, path, text).expect(400).text();
+        assert!(refusal("MOVE <urn:h> TO <urn:i>").contains("No such graph: <urn:h>"));
+        assert!(refusal("MOVE DEFAULT TO <urn:i>").contains("the default graph has no facts"));
+        update(&beam, path, "COPY SILENT <urn:typo> TO <urn:i>").expect(204);
+    }
+    assert_eq!(all(), "<a> <p> <b> <i> .");
 }
 
 #[test]

@@ -18,7 +18,7 @@ const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
     ("node/engine", 31),
     ("node/fanout", 6),
     ("node/functions", 7),
-    ("node/gateway", 10),
+    ("node/gateway", 9),
     ("node/geo", 2),
     ("node/load", 5),
     ("node/log", 28),

@@ -27,6 +27,9 @@ pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Ur
     } else if !statement.bindings.is_empty() {
         require_current(gateway, "--bind").await?;
     }
+    if statement.allows_unused_bindings {
+        url.query_pairs_mut().append_pair("allow-unused-bindings", "true");
+    }
     for (name, term) in &statement.bindings {
         url.query_pairs_mut().append_pair(&format!("${name}"), &beam_rdf::write::text(term)?);
     }

@@ -88,7 +88,6 @@ impl Session {
         let known = self.prefixes_for(text).await?;
         let written = SourceText::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
-        hints::about_tags(&written);
         let query = Sparql { written: &written, statement: visible.statement(&written) };
 
         let began = self.client.env().now();

@@ -58,6 +58,21 @@ pub fn parse_term(text: &str) -> std::result::Result<Term, String> {
     Ok(term)
 }
 
+/// Checks that a text has the variable of each binding.
+///
+/// # Errors
+/// If it lacks one. The variable that was meant would match everything.
+pub fn check_used(bindings: &[(String, Term)], text: &str) -> Result<()> {
+    // Invalid names get a message of their own.
+    let names =
+        bindings.iter().map(|(name, _)| name.as_str()).filter(|name| Variable::new(*name).is_ok());
+    let Some(name) = beam_sparql::missing_variable(text, names) else { return Ok(()) };
+    Err(QueryError::Invalid(format!(
+        "cannot bind the variable `{name:.200}`: the text has no ?{name:.200}. Correct the name, \
+         or use the option allow-unused-bindings"
+    )))
+}
+
 /// The label of the stored node, if a variable or a blank node with this name stands for Jena's
 /// `<_:label>`.
 pub fn stored_blank(name: &str) -> Option<String> {

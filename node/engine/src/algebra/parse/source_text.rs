@@ -129,17 +129,6 @@ impl<'k> SourceText<'k> {
         }
     }
 
-    /// A warning, if the text compares LANG with a tag that has capitals.
-    pub fn warning_about_tags(&self) -> Option<String> {
-        let beam_sparql::TagUse::Capitals(tag) = beam_sparql::tag_use(&self.text) else {
-            return None;
-        };
-        Some(format!(
-            "LANG never returns {tag:.100}, because Beam stores language tags in lower case: \
-             write it so, or use LANGMATCHES"
-        ))
-    }
-
     /// Whether the text is a valid update that deletes facts from the default graph.
     pub fn deletes_from_default_graph(&self) -> bool {
         let is_default = |quads: &Quads| quads.graph.is_none() && !quads.triples.is_empty();

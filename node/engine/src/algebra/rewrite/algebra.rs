@@ -89,13 +89,13 @@ impl<'a> Rewriter<'a> {
                 operations.push(Operation::Clear(Graphs::Default));
                 return Ok(());
             }
-            Operation::Require { graph, .. }
-                if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) =>
-            {
-                return Ok(());
-            }
+            Operation::Require { graphs, .. } => match graphs {
+                Graphs::One(name) if name.as_str() == DEFAULT_GRAPH => *graphs = Graphs::Default,
+                Graphs::One(name) if name.as_str() == UNION_GRAPH => *graphs = Graphs::Named,
+                _ => {}
+            },
             Operation::Load { .. } => self.calls_out = true,
-            Operation::Create { .. } | Operation::Clear(_) | Operation::Require { .. } => {}
+            Operation::Create { .. } | Operation::Clear(_) => {}
         }
         operations.push(operation);
         Ok(())

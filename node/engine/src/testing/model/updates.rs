@@ -15,7 +15,14 @@ impl Model {
         let update = beam_sparql::parse_update(&format!("{PREFIX} {text}"), &Default::default())
             .expect(text);
         let mut model = self.clone();
-        for operation in &update.operations {
+        let mut operations = update.operations.iter();
+        while let Some(operation) = operations.next() {
+            if let Operation::Require { graphs, skips } = operation
+                && !model.has_facts(graphs)
+            {
+                skips.ok_or(Failure::Refused)?;
+                operations.next();
+            }
             model.apply(operation)?;
             if model.quads.len() > FACTS_MAX {
                 return Err(Failure::TooLarge);
@@ -32,6 +39,14 @@ impl Model {
         self.quads.retain(|quad| quad.graph_name != *graph);
     }
 
+    fn has_facts(&self, graphs: &Graphs) -> bool {
+        let graph = match graphs {
+            Graphs::One(name) => name.clone().into(),
+            _ => GraphName::DefaultGraph,
+        };
+        self.quads.iter().any(|quad| quad.graph_name == graph)
+    }
+
     fn delete(&mut self, quads: Vec<Quad>) {
         let deleted: HashSet<Quad> = quads.into_iter().collect();
         self.quads.retain(|quad| !deleted.contains(quad));
@@ -39,7 +54,7 @@ impl Model {
 
     fn apply(&mut self, operation: &Operation) -> Result<()> {
         match operation {
-            Operation::Require { .. } => unreachable!("only a dialect has it"),
+            Operation::Require { .. } => {}
             Operation::InsertData(data) => self.insert(quads(data, &Row::new())),
             Operation::DeleteData(data) => self.delete(quads(data, &Row::new())),
             Operation::Modify(modify) => {

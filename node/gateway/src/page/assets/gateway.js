@@ -7,7 +7,7 @@ import { positionParameters } from "./routes.js";
 import { askForToken, renewToken, token } from "./token.js";
 
 /**
- * @typedef {{text: string, type: string, version: string | null, notice: string | null, isTruncated: boolean}} Answer
+ * @typedef {{text: string, type: string, version: string | null, isTruncated: boolean}} Answer
  * @typedef {{text: string, at: string, union?: boolean, infer?: boolean}} Request Without these two, the settings decide.
  * @typedef {{at?: string, union?: boolean, infer?: boolean, accept?: string, format?: string, timeoutS?: number, mibMax?: number, notice?: boolean, signal?: AbortSignal}} Options
  * @typedef {{after: string, until: string, graph?: string, subject?: string}} Span The changes between two versions.
@@ -73,8 +73,8 @@ export async function query(text, options) {
   const response = await queryResponse(text, options);
   const type = (response.headers.get("Content-Type") ?? "").split(";")[0];
   try {
-    const [version, notice] = ["Beam-Version", "Beam-Notice"].map((name) => response.headers.get(name));
-    return { type, version, notice, ...(await readCapped(response, options.mibMax)) };
+    const version = response.headers.get("Beam-Version");
+    return { type, version, ...(await readCapped(response, options.mibMax)) };
   } catch {
     options.signal?.throwIfAborted();
     const detail = "The query failed, or the connection broke, after the first rows. Run it again, or add a LIMIT.";

@@ -91,10 +91,3 @@ function hintView(message, buttons) {
 export function noticeHint({ notice }) {
   return notice ? hintView(notice) : undefined;
 }
-
-/** @type {(answer: import("./gateway.js").Answer) => HTMLElement | undefined} */
-export function tagHint({ notice }) {
-  if (notice !== "language_case") return undefined;
-  const message = "LANG returns tags in lower case, so a comparison with capitals is never true. Use LANGMATCHES.";
-  return html("div", { class: "notice hint" }, html("p", {}, message));
-}

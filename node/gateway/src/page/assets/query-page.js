@@ -9,7 +9,7 @@ import { Editor } from "./editor.js";
 import { EXAMPLES, drawExamples, isExample } from "./examples.js";
 import { count, duration } from "./format.js";
 import { emptiedBy, query, update } from "./gateway.js";
-import { emptyHint, noticeHint, recentHint, tagHint } from "./hints.js";
+import { emptyHint, noticeHint, recentHint } from "./hints.js";
 import { remember, startHistory } from "./history.js";
 import { isUpdate } from "./lexer.js";
 import { planView } from "./plan.js";
@@ -267,7 +267,7 @@ async function runQuery(run) {
   const elapsed = duration(performance.now() - start);
   const result = parseResult(answer);
   learnPredicates(result.rows);
-  advise(run, noticeHint(result) ?? tagHint(answer) ?? emptyHint(request, result, runWithUnion, signal));
+  advise(run, noticeHint(result) ?? emptyHint(request, result, runWithUnion, signal));
   if (byId("version").hidden) byId("version").value = answer.version ?? "";
   const rows = `${answer.isTruncated ? "The first " : ""}${count(result.rows.length, result.kind)}`;
   return {

@@ -22,7 +22,7 @@ use hyper::header::ACCEPT;
 use std::time::Duration;
 
 /// With a misspelt `after`, a feed would silently begin at the present.
-const PARAMETERS: [&str; 5] = ["after", "graph", "default", "wait", "timeout"];
+pub const PARAMETERS: [&str; 5] = ["after", "graph", "default", "wait", "timeout"];
 
 /// How long a feed waits for its share. A client that reconnects may be faster than the end of its
 /// last stream.
@@ -53,8 +53,6 @@ struct Feed {
 
 /// Answers a request for changes.
 pub async fn serve(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    exchange.parameters.only(&PARAMETERS)?;
-
     let format = format(exchange)?;
     let opened = open(exchange, format).await;
     match format {

@@ -68,7 +68,6 @@ pub async fn create(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
 }
 
 pub async fn drop_database(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    exchange.parameters.only(&["timeout"])?;
     drop_with(exchange, StatusCode::NO_CONTENT, body).await
 }
 

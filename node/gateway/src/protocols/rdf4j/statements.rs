@@ -11,7 +11,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
 use crate::pipeline::precondition::Subject;
 use crate::pipeline::read::{Wanted, resolve};
-use crate::pipeline::upload::{self, Findings, Uploaded};
+use crate::pipeline::upload::{Findings, Uploaded};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered, write};
 use crate::protocols::sparql;
 use crate::rights::Right;
@@ -22,9 +22,6 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use hyper::{Method, StatusCode};
 use serde_json::json;
-
-/// The parameters of a write that adds or replaces facts, apart from those that name its graphs.
-const UPLOAD_PARAMETERS: [&str; 3] = ["baseURI", "preserveNodeId", "timeout"];
 
 /// What a response says about the selected facts.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -158,11 +155,6 @@ async fn infers(
     Ok(exchange.known.settings(&exchange.client()?, version).await?.inference != Inference::None)
 }
 
-/// The parameters that name the graphs of a request.
-fn graph_parameters(exchange: &Exchange<'_>) -> &'static [&'static str] {
-    if is_graph_store(exchange) { &["graph", "default"] } else { &["context"] }
-}
-
 /// Deletes the selected facts.
 pub async fn delete(
     exchange: &Exchange<'_>,
@@ -171,11 +163,6 @@ pub async fn delete(
 ) -> Result<Response, Problem> {
     super::check_no_body(exchange, body).await?;
     let selection = select(exchange)?;
-    // With a misspelt parameter, it would remove all facts.
-    let pattern: &[&str] = if is_graph_store(exchange) { &[] } else { &["subj", "pred", "obj"] };
-    exchange
-        .parameters
-        .only(&[pattern, graph_parameters(exchange), &["infer", "timeout"]].concat())?;
     selection.graphs.iter().try_for_each(|graph| exchange.may_write(graph.as_ref()))?;
 
     // The facts of a predicate are deleted one by one, which may take as long as their upload. An
@@ -196,16 +183,13 @@ pub async fn upload(
     body: Incoming,
 ) -> Result<Response, Problem> {
     let selection = select(exchange)?;
-    if exchange.head.method == Method::PUT {
-        // With a misspelt parameter, it would replace all facts.
-        let options =
-            Vec::from_iter(upload::PARAMETERS.into_iter().filter(|name| *name != "context"));
-        exchange
-            .parameters
-            .only(&[graph_parameters(exchange), &UPLOAD_PARAMETERS, &options].concat())?;
-        if selection.graphs.is_empty() {
-            exchange.caller.require(Right::WriteAll)?;
-        }
+    if is_graph_store(exchange) && exchange.parameters.all("context").next().is_some() {
+        return Err(Problem::invalid(
+            "the URL of a graph takes no `context`: use `graph` or `default`",
+        ));
+    }
+    if exchange.head.method == Method::PUT && selection.graphs.is_empty() {
+        exchange.caller.require(Right::WriteAll)?;
     }
     selection.graphs.iter().try_for_each(|graph| exchange.may_write(graph.as_ref()))?;
 

@@ -227,10 +227,7 @@ async fn query(
         }
     };
     let version = answer.version();
-    Ok(session.label(
-        tags::with_notice(results::respond(exchange, answer, ()).await?, &statement),
-        version,
-    ))
+    Ok(session.label(results::respond(exchange, answer, ()).await?, version))
 }
 
 async fn read(
@@ -259,14 +256,7 @@ async fn edit(
     exchange.caller.require(Right::Write)?;
     // A misspelt `context` would make a delete reach all graphs.
     if action == Action::Delete {
-        exchange.parameters.only(&[
-            "action",
-            "context",
-            "baseURI",
-            "preserveNodeId",
-            "rdf-star",
-            "timeout",
-        ])?;
+        exchange.know_only(&[&["action", "context", "baseURI", "preserveNodeId", "rdf-star"]])?;
     }
     let selection = Selection::of_parameters(exchange)?;
     let labels = if action == Action::Delete { Labels::Deleted } else { Labels::of(exchange)? };
