@@ -22,7 +22,7 @@ writeFileSync("keys.json", JSON.stringify({ keys: [publicKey(offlineKey).export(
 const ofProvider = `--issuer ${provider.issuer} --audience beam`;
 beam(`token create editors --role writer --database default --database shop ${ofProvider} --claim /groups=editors`);
 beam(`token create staff --read urn:catalog ${ofProvider} --claim /groups=staff`);
-beam(`token create offline --issuer ${OFFLINE} --audience beam --jwks keys.json`);
+beam(`token create offline --issuer ${OFFLINE} --audience beam --all-accounts --jwks keys.json`);
 beam("token create public --anonymous --read urn:catalog");
 
 let server = await serve();

@@ -63,6 +63,15 @@ impl Token {
         }
     }
 
+    /// What stays of a revoked anonymous token, so that no restart with `--public` publishes all.
+    pub fn nothing_is_public() -> Token {
+        Token {
+            name: Name::new("revoked-anonymous").expect("it is a valid name"),
+            databases: Some(Databases::Only(BTreeSet::new())),
+            ..Token::public()
+        }
+    }
+
     /// The rights of everybody at a public gateway whose file has no anonymous token.
     pub(crate) fn public() -> Token {
         Token {

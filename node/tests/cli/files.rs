@@ -66,7 +66,9 @@ fn json_ld_loses_nothing_silently(cluster: &Cluster) {
     let replace = |arguments: &[&str]| {
         cluster.beam(&[&["load", "--replace", "--graph", "urn:json"], arguments].concat())
     };
-    let facts = || succeeds(&cluster.beam(&["export", "--graph", "urn:json"])).lines().count();
+    let facts = || {
+        succeeds(&cluster.beam(&["export", "--allow-empty", "--graph", "urn:json"])).lines().count()
+    };
     cluster.file("a=b.json", r#"{"@context": {"name": "urn:name"}}"#);
     cluster.file(
         "ada.jsonld",

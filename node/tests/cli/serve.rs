@@ -74,9 +74,11 @@ fn an_empty_folder_becomes_a_healthy_database_that_loads_each_file_once() {
     write(&home, "a.trig", "[] <urn:p> 1, 5 .");
     fs::remove_file(home.path().join("b.nt")).unwrap();
     let [a, b] = ["a.trig", "b.nt"].map(|name| home.path().join(name));
-    let server =
-        serve(&elsewhere, &[a.to_str().unwrap(), b.to_str().unwrap(), topology[0], topology[1]]);
-    assert!(server.output().contains("a.trig has changed since it was loaded"), "{server}");
+    let arguments = [a.to_str().unwrap(), b.to_str().unwrap(), topology[0], topology[1]];
+    let refused = elsewhere.run(&[&["serve"], &arguments[..]].concat());
+    fails(&refused, 1, &["a.trig has changed", "--keep-data"]);
+    serve(&elsewhere, &[&arguments[..], &["--keep-data"]].concat()).stop().unwrap();
+    let _server = serve(&elsewhere, &arguments);
     assert_eq!(objects(&home, &[]), "1 4");
 }
 
@@ -155,8 +157,8 @@ fn mistakes_leave_nothing_behind_and_a_corrected_file_is_loaded() {
     // An export into the directory that is served is not taken for new data.
     succeeds(&home.run(&["export", "all.nq"]));
     server.stop().unwrap();
-    let server = serve(&home, &["."]);
-    assert!(server.output().contains("all.nq is new in a directory that was loaded"), "{server}");
+    fails(&home.run(&["serve", "."]), 1, &["all.nq has changed or appeared"]);
+    let _server = serve(&home, &[".", "--keep-data"]);
     assert_eq!(objects(&home, &[]), "0 1 2");
 }
 

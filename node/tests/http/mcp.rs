@@ -380,7 +380,7 @@ fn names_its_issuer(home: &Home, stranger: Assistant<'_>) {
     );
 
     let provider = OtherStore::with("");
-    home.token(&format!("staff --issuer {} --audience beam", provider.url));
+    home.token(&format!("staff --issuer {} --audience beam --all-accounts", provider.url));
     becomes(200, || stranger.beam.get(metadata).reply().status);
     let url = &stranger.beam.url;
     for path in ["/mcp", "/db/none/mcp"] {

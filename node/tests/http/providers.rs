@@ -194,7 +194,7 @@ fn each_recipe_tells_mcp_clients_its_scopes() {
     let _cluster = home.dev();
     std::fs::write(home.path("client.secret"), "secret\n").unwrap();
     let provider = crate::other_store::OtherStore::with("");
-    home.token(&format!("staff --issuer {} --audience beam", provider.url));
+    home.token(&format!("staff --issuer {} --audience beam --all-accounts", provider.url));
 
     let expected =
         ["beam", "https://beam.example.org/mcp/use offline_access", "offline_access", "", "openid"];

@@ -159,6 +159,29 @@ fn an_anonymous_token_chooses_the_graphs(home: &Home, beam: &Server) {
 
     home.run("token revoke public").unwrap();
     becomes(401, || beam.query(EVERYTHING).reply().status);
+    assert_eq!(home.gateway("--public").query(EVERYTHING).reply().status, 401, "after a restart");
+    home.token("public --anonymous --read urn:catalog");
+    becomes(200, || beam.query(EVERYTHING).reply().status);
+}
+
+#[test]
+fn a_restart_without_the_option_for_tokens_opens_nothing() {
+    let home = Home::small();
+    let serve =
+        |options: &str| home.command(format!("serve --listen 127.0.0.1:0 {options}").trim());
+    let answers = |options, status| {
+        let beam = Server::start(&mut serve(options));
+        becomes(status, || beam.query("ASK {}").reply().status);
+    };
+    home.token("alice");
+    answers("", 401);
+
+    std::fs::rename(home.path("tokens.json"), home.path("other.json")).unwrap();
+    let refused = serve("").output().unwrap();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--no-tokens"), "{refused:?}");
+    answers("--tokens other.json", 401);
+    answers("--no-tokens", 200);
+    answers("", 200);
 }
 
 #[test]
@@ -207,6 +230,7 @@ fn unsafe_options_are_refused() {
         ("token create a --anonymous --federate", "only read"),
         ("token create a --issuer http://id.test --audience beam", "https://"),
         ("token create a --issuer https://id.test", "--audience"),
+        ("token create a --issuer https://id.test --audience beam", "--all-accounts"),
         (
             "token create a --issuer https://id.test --audience beam --claim groups=a",
             "/groups=editors",

@@ -63,9 +63,13 @@ pub struct GatewayArgs {
     /// The private key of the certificate for HTTPS, in PEM
     #[arg(long, requires = "tls_cert", value_name = "FILE")]
     tls_key: Option<PathBuf>,
-    /// Require a token of this file, which `beam token` writes
+    /// Require a token of this file, which `beam token` writes; by default tokens.json, if that
+    /// exists
     #[arg(long, env = "BEAM_TOKENS", value_name = "FILE")]
     tokens: Option<PathBuf>,
+    /// Require no token, although tokens.json exists or an earlier start has required one
+    #[arg(long, conflicts_with_all = ["tokens", "public"])]
+    pub no_tokens: bool,
     /// Let everybody read the present without a token, from any origin. Writes need a token of
     /// --tokens, by default tokens.json. `beam token create NAME --anonymous` chooses graphs and
     /// limits
@@ -141,15 +145,15 @@ impl GatewayArgs {
             tls: files.map(|files| Tls::load(env, files)).transpose()?,
             proxies: self.behind_proxy.map_or(0, NonZero::get),
         };
-        let tokens =
-            self.tokens.clone().or(self.public.then(|| DEFAULT_TOKENS.into())).map(|file| {
-                TokenOptions {
-                    file,
-                    is_optional: self.tokens.is_none(),
-                    is_public: self.public,
-                    state: state.to_owned(),
-                }
-            });
+        // A link without a target is there, too.
+        let has_default = !self.no_tokens && Path::new(DEFAULT_TOKENS).symlink_metadata().is_ok();
+        let default = (self.public || has_default).then(|| DEFAULT_TOKENS.into());
+        let tokens = self.tokens.clone().or(default).map(|file| TokenOptions {
+            file,
+            is_optional: self.tokens.is_none() && !has_default,
+            is_public: self.public,
+            state: state.to_owned(),
+        });
         if let Some(file) = &self.login_secret {
             login::read_secret(file).map_err(|why| anyhow!(why)).context("--login-secret")?;
         }

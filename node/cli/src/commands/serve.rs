@@ -14,11 +14,11 @@ use crate::exit::with_port_hint;
 use crate::options::from_backup::FromBackupArgs;
 use crate::options::reading::{ReadArgs, find_files};
 use crate::output::logging::note;
-use crate::process::local::{restart, start_gateway, stop, suggest_commands};
+use crate::process::local::{restart, shell_word, start_gateway, stop, suggest_commands};
 use crate::process::service;
 use crate::process::signals::StopSignals;
 use crate::process::threads::Process;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use beam_client::Client;
 use beam_control::telemetry::audit::AuditFile;
 use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
@@ -67,6 +67,9 @@ pub struct Args {
     /// RDF files, or directories of them. Each file is loaded once, and not again at the next start
     #[arg(value_name = "FILE", conflicts_with = "backup")]
     files: Vec<PathBuf>,
+    /// Leave the database as it is although a FILE has changed since it was loaded
+    #[arg(long)]
+    keep_data: bool,
     /// The topology file
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
@@ -109,8 +112,19 @@ pub fn run(args: Args) -> Result<()> {
         let folder = Folder::open(&args.topology, args.datacenter.as_ref(), cluster_name.as_ref())?;
         let data = node_directory(&folder.data, &folder.node.name);
         let backup = args.backup.prepare(&env, folder.topology(), &folder.node, &data).await?;
-        let state = State::open(&folder, backup.is_some())?;
+        let mut state = State::open(&folder, backup.is_some())?;
+        let tokens = options.tokens.as_ref().map(|tokens| tokens.file.as_path());
+        if tokens.is_none() && !args.gateway.no_tokens {
+            state.check_needs_no_tokens()?;
+        }
         let files = args.files_to_consider(&state)?;
+        let changed = state.changed(&files)?;
+        if let Some((file, _)) = changed.first()
+            && !args.keep_data
+        {
+            return Err(refusal_of_changed(file, &folder));
+        }
+        state.note_start(tokens, changed.into_iter().map(|(_, source)| source))?;
         args.check_port()?;
 
         let needs_restart = options.needs_restart.clone();
@@ -168,6 +182,18 @@ impl Args {
         }
         Ok(found)
     }
+}
+
+/// To load the file again would bring back deleted facts, and to go on would serve its old content.
+fn refusal_of_changed(file: &Path, folder: &Folder) -> anyhow::Error {
+    anyhow!(
+        "{word} has changed or appeared since the files were loaded, so the database lacks its \
+         content. To load everything again and lose all other changes, delete {}. Otherwise start \
+         with --keep-data, and run `beam load --replace {word}` or `beam load {word}` if you want \
+         its facts",
+        folder.data.display(),
+        word = shell_word(file),
+    )
 }
 
 /// Whether `beam serve` has run the single node of a topology with this data.

@@ -106,7 +106,11 @@ enum Role {
 pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
     match command {
         Command::Create(args) => create(&file, *args),
-        Command::List { output } => list(&tokens::read(&file)?, output),
+        Command::List { output } => {
+            let mut tokens = tokens::read(&file)?;
+            tokens.retain(|token| *token != Token::nothing_is_public());
+            list(&tokens, output)
+        }
         Command::Revoke { name, report } => revoke(&file, &name, report),
     }
 }
@@ -157,8 +161,6 @@ fn create(file: &Path, args: Create) -> Result<()> {
     let (read, write) = cluster.rights(&databases.first(), &read, &write)?;
     let databases = databases.stored(role);
     let (credential, secret) = holder.credential(file)?;
-    let admits_all_users =
-        matches!(&credential, Credential::Issuer(issuer) if issuer.claims.is_empty());
     let admits_all_clients =
         matches!(&credential, Credential::Issuer(issuer) if issuer.audience == "account");
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
@@ -182,6 +184,9 @@ fn create(file: &Path, args: Create) -> Result<()> {
         limits,
     };
     tokens::change(file, |tokens| {
+        if token.credential == Credential::Anonymous {
+            tokens.retain(|other| *other != Token::nothing_is_public());
+        }
         if let Some(Token { name, .. }) =
             tokens.iter().find(|other| other.name == name || other.credential == token.credential)
         {
@@ -197,11 +202,6 @@ fn create(file: &Path, args: Create) -> Result<()> {
         "The token {name} is in {0}, for `--tokens {0}` of `beam serve` or `beam http`.",
         file.display()
     );
-    if admits_all_users {
-        eprintln!(
-            "Every account of that provider gets these rights. --claim chooses some of them."
-        );
-    }
     if admits_all_clients {
         eprintln!(
             "Keycloak gives the audience `account` to the tokens of all its clients. Add an \
@@ -219,12 +219,12 @@ fn create(file: &Path, args: Create) -> Result<()> {
 }
 
 fn revoke(file: &Path, name: &Name, report: Report) -> Result<()> {
-    let mut was_anonymous = false;
     tokens::change(file, |tokens| {
         let missing = || format!("{} has no token {name}: see `beam token list`", file.display());
         let token = tokens.iter().find(|token| token.name == *name).with_context(missing)?;
-        was_anonymous = token.credential == Credential::Anonymous;
+        let rest = (token.credential == Credential::Anonymous).then(Token::nothing_is_public);
         tokens.retain(|token| token.name != *name);
+        tokens.extend(rest);
         anyhow::Ok(())
     })?;
     eprintln!(
@@ -232,12 +232,6 @@ fn revoke(file: &Path, name: &Name, report: Report) -> Result<()> {
         file.display()
     );
     report.document(serde_json::json!({ "revoked": name }));
-    if was_anonymous {
-        eprintln!(
-            "Without an anonymous token, a gateway that is started with --public lets everybody \
-             read all graphs of the database `default`."
-        );
-    }
     Ok(())
 }
 

@@ -102,6 +102,7 @@ impl Reader {
         let mut tokens = if options.is_optional { Vec::new() } else { read? };
         // Revoking an anonymous token that names some graphs must not publish all of them.
         options.is_public &= !tokens.iter().any(|token| token.credential == Credential::Anonymous);
+        tokens.retain(|token| *token != Token::nothing_is_public());
         tokens.extend(options.is_public.then(Token::public));
 
         let mut directory = Directory::default();

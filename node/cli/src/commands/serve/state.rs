@@ -4,12 +4,11 @@
 //! To load a file again would bring back facts that were deleted since. If the file has changed,
 //! its blank nodes would also be there twice. So each file is loaded once, and is known afterwards
 //! by its name or by its content. So is each directory: a file that appears in it later may be an
-//! export of this very database.
+//! export of this very database. After a change of either, the user must decide.
 
 use super::folder::Folder;
 use crate::output::logging::note;
-use crate::process::local::shell_word;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use beam_disk::private;
 use beam_load::plural::count;
 use beam_server::local::node_directory;
@@ -38,6 +37,9 @@ pub struct State {
     /// The names of the directories that were loaded.
     #[serde(default)]
     directories: BTreeSet<String>,
+    /// The name of the file of tokens at the last start.
+    #[serde(default)]
+    tokens: Option<String>,
 }
 
 /// A file as it was when it was loaded.
@@ -102,40 +104,67 @@ impl State {
         self.loaded.iter().any(|source| Path::new(&source.name).starts_with(&name))
     }
 
-    /// Returns those of these files that were never loaded, and reports the others. It reads all
-    /// that may have changed, so it blocks.
-    pub fn unloaded(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
-        let (mut unloaded, mut unchanged) = (Vec::new(), 0);
+    /// Fails if the last start has required tokens: a restart must not open the database.
+    pub fn check_needs_no_tokens(&self) -> Result<()> {
+        let Some(name) = &self.tokens else { return Ok(()) };
+        bail!(
+            "this database was served with the tokens of {name}: name that file with --tokens, or \
+             let everybody on this machine read and write with --no-tokens"
+        )
+    }
+
+    /// Notes the tokens of this start, and lets some changed files count as loaded.
+    pub fn note_start(
+        &mut self,
+        tokens: Option<&Path>,
+        kept: impl Iterator<Item = Source>,
+    ) -> Result<()> {
+        let kept = BTreeMap::from_iter(kept.map(|source| (source.name.clone(), source)));
+        let tokens = tokens.map(|file| self.name_of(file));
+        // A restart must work on a full disk.
+        if kept.is_empty() && tokens == self.tokens {
+            return Ok(());
+        }
+        self.tokens = tokens;
+        self.loaded.retain(|source| !kept.contains_key(&source.name));
+        self.add(kept.into_values())
+    }
+
+    /// Returns the files whose names or directories were loaded, and whose content was not. It
+    /// blocks, as [`State::unloaded`] does.
+    pub fn changed(&self, files: &[PathBuf]) -> Result<Vec<(PathBuf, Source)>> {
+        let names = BTreeSet::from_iter(self.loaded.iter().map(|source| &source.name));
+        let is_known = |file: &&PathBuf| {
+            let name = self.name_of(file);
+            names.contains(&name)
+                || self.directories.iter().any(|known| Path::new(&name).starts_with(known))
+        };
+        self.with_new_content(files.iter().filter(is_known).cloned().collect())
+    }
+
+    fn with_new_content(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
         let by_name =
             BTreeMap::from_iter(self.loaded.iter().rev().map(|source| (&source.name, source)));
         let contents = BTreeSet::from_iter(self.loaded.iter().map(|source| &source.blake3));
+        let mut new = Vec::new();
         for file in files {
             let name = self.name_of(&file);
-            let is_in_loaded_directory =
-                self.directories.iter().any(|known| Path::new(&name).starts_with(known));
             let before = by_name.get(&name).copied();
             let now = Source::read(&file, name, before)
                 .with_context(|| format!("cannot load {}", file.display()))?;
-            if contents.contains(&now.blake3) {
-                unchanged += 1;
-            } else if before.is_some() {
-                note(format_args!(
-                    "warning: {} has changed since it was loaded, and is not loaded again. `beam \
-                     load {word}` adds its facts; `beam load --replace {word}` makes them the \
-                     whole default graph",
-                    file.display(),
-                    word = shell_word(&file),
-                ));
-            } else if is_in_loaded_directory {
-                let word = shell_word(&file);
-                note(format_args!(
-                    "warning: {word} is new in a directory that was loaded. `beam load {word}` \
-                     adds its facts"
-                ));
-            } else {
-                unloaded.push((file, now));
+            if !contents.contains(&now.blake3) {
+                new.push((file, now));
             }
         }
+        Ok(new)
+    }
+
+    /// Returns those of these files that were never loaded, and reports the others. It reads all
+    /// that may have changed, so it blocks.
+    pub fn unloaded(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
+        let all = files.len();
+        let unloaded = self.with_new_content(files)?;
+        let unchanged = (all - unloaded.len()) as u64;
         if unchanged > 0 {
             note(format_args!(
                 "Skipped {} that an earlier start has loaded.",

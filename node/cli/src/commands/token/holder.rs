@@ -38,6 +38,9 @@ pub struct Holder {
     /// may be repeated
     #[arg(long, requires = "issuer", value_name = "POINTER=VALUE")]
     claim: Vec<Claim>,
+    /// Give these rights to every account of the issuer, instead of those with a --claim
+    #[arg(long, requires = "issuer", conflicts_with = "claim")]
+    all_accounts: bool,
     /// Take the issuer's keys from this JWK set instead of asking it; relative to the file of
     /// tokens
     #[arg(long, requires = "issuer", value_name = "FILE")]
@@ -54,6 +57,7 @@ impl Holder {
             audience,
             audience_claim,
             claim: claims,
+            all_accounts,
             jwks,
         } = self;
         let credential = if anonymous {
@@ -62,10 +66,13 @@ impl Holder {
             Credential::of_certificate(&certificates(&certificate)?[0])
         } else if let Some((url, audience)) = issuer.zip(audience) {
             let audience_claim = audience_claim.filter(|claim| claim != "aud");
-            Credential::Issuer(checked(
-                Issuer { url, audience, audience_claim, claims, jwks },
-                file,
-            )?)
+            let issuer = checked(Issuer { url, audience, audience_claim, claims, jwks }, file)?;
+            ensure!(
+                all_accounts || !issuer.claims.is_empty(),
+                "every account of that provider would get these rights: choose some with --claim, \
+                 or add --all-accounts"
+            );
+            Credential::Issuer(issuer)
         } else {
             let env = async { anyhow::Ok(Env::real(Arc::new(Resolver::new(&[])?))) };
             let secret = tokens::new_secret(&runtime()?.block_on(env)?);
