@@ -78,7 +78,9 @@ class Gateway:
 
     def __init__(self, *options: str, listen: str = "127.0.0.1:0") -> None:
         with tempfile.NamedTemporaryFile() as log:
-            command = [BEAM, "http", "--listen", listen, *options]
+            # Another test may have left a file of tokens.
+            access = [] if {"--tokens", "--public"} & set(options) else ["--no-tokens"]
+            command = [BEAM, "http", "--listen", listen, *options, *access]
             self.process = subprocess.Popen(command, cwd=database().directory, env={}, stdout=log, stderr=log)
             atexit.register(self.kill)
             address = re.compile(r"(https?://127\.0\.0\.1:[0-9]+)/")

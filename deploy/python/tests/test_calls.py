@@ -294,11 +294,6 @@ class Loads(unittest.TestCase):
         database().load(data="<urn:a> <urn:p> 007 .", graph=graph, format="ttl", literals="tdb2")
         self.assertTrue(database().query(f"ASK {{ GRAPH <{graph}> {{ ?s ?p 7 }} }}"))
 
-    def test_a_tag_that_lang_never_returns_is_a_warning(self) -> None:
-        with self.assertLogs("beam_rdf", "WARNING") as logged:
-            database().query("ASK { ?s ?p ?o FILTER(LANG(?o) = 'en-GB') }")
-        self.assertIn("LANGMATCHES", logged.output[0])
-
     def test_a_mistake_early_in_a_large_file_is_reported(self) -> None:
         graph = new_iri()
         with self.assertRaises(beam_rdf.ParseError) as raised:

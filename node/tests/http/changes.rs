@@ -397,7 +397,7 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
         &format!("upstream beam {{ server {one} max_fails=0; server {two} max_fails=0; }}"),
         "location / { proxy_pass http://beam; }",
     );
-    let writer = home.gateway("--datacenter ie").serving();
+    let writer = home.gateway("--datacenter ie --no-tokens").serving();
     update(
         &writer,
         &format!("INSERT DATA {{ [] <urn:p> {ODD} . GRAPH <urn:g> {{ [] <urn:p> 'x'@en }} }}"),
