@@ -294,6 +294,16 @@ class Loads(unittest.TestCase):
         database().load(data="<urn:a> <urn:p> 007 .", graph=graph, format="ttl", literals="tdb2")
         self.assertTrue(database().query(f"ASK {{ GRAPH <{graph}> {{ ?s ?p 7 }} }}"))
 
+    def test_an_empty_input_replaces_a_graph_only_if_that_is_allowed(self) -> None:
+        graph = new_iri()
+        has_facts = f"ASK {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}"
+        database().load(data="<urn:a> <urn:p> 1 .", graph=graph, format="ttl")
+        with self.assertRaisesRegex(beam_rdf.BeamError, "allow-empty"):
+            database().load(data="", graph=graph, format="ttl", replace=True)
+        self.assertTrue(database().query(has_facts))
+        database().load(data="", graph=graph, format="ttl", replace=True, allow_empty=True)
+        self.assertFalse(database().query(has_facts))
+
     def test_a_mistake_early_in_a_large_file_is_reported(self) -> None:
         graph = new_iri()
         with self.assertRaises(beam_rdf.ParseError) as raised:
