@@ -88,6 +88,7 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
 async fn format_in_force(cluster: &Cluster) -> Result<u16> {
     let operator = Operator::of(&cluster.processes);
     let (peers, views) = operator.nodes(Role::View)?;
+    views.ready(&cluster.env, Duration::from_secs(10)).await?;
     let found = survey(&cluster.env, &peers, &views, &operator.log(0)?).await;
     found.in_force.context("no view reports the command format")
 }
