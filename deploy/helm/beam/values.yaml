@@ -49,6 +49,8 @@ certificates:
   trustDomain: ""
   # The trusted authorities, in a ConfigMap or a Secret. They replace ca.pem, and the ca.crt of cert-manager.
   trust:
+    # Instead, each pod trusts the ca.crt that cert-manager gives it.
+    issuer: false
     configMap: ""
     secret: ""
     key: ca.pem

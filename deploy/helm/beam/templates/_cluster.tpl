@@ -107,6 +107,11 @@ The datacenters that no nodeSelector keeps out of the zone and off the machines 
 {{- if and .Values.certificates.trust.configMap .Values.certificates.trust.secret }}
   {{- fail "`certificates.trust` names a ConfigMap and a Secret. Put all authorities into one of them." }}
 {{- end }}
+{{- with .Values.certificates }}
+  {{- if and .issuerRef (not (or .trust.configMap .trust.secret .trust.issuer)) }}
+    {{- fail "The ca.crt of an issuer may be the root of a whole company. Name the authorities in `certificates.trust`, or set `certificates.trust.issuer` if it serves Beam alone." }}
+  {{- end }}
+{{- end }}
 {{- with .Values.backup }}
   {{- if and (not .url) (or .restore .prune.keep) }}
     {{- fail "`backup.restore` and `backup.prune.keep` need `backup.url`" }}
