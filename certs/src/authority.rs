@@ -36,7 +36,7 @@ pub struct Authority {
     key: PrivatePkcs8KeyDer<'static>,
     not_after: Duration,
     /// New certificates must not fall under them.
-    revocations: Revocations,
+    pub(crate) revocations: Revocations,
 }
 
 impl Authority {

@@ -64,7 +64,12 @@ impl Authority {
     /// # Errors
     /// If the key cannot sign.
     pub fn revoke(&self, env: &Env, what: Revoked) -> Result<Revocation, CertError> {
-        let at = env.unix_time().as_secs();
+        // A certificate that follows a revocation counts as issued a second after it.
+        let earlier = match &what {
+            Revoked::Name(name) => self.revocations.of_name(name),
+            Revoked::Serial(_) => None,
+        };
+        let at = env.unix_time().as_secs().max(earlier.map_or(0, |at| at + 1));
         let signed = key_pair(self.key(), files::CA_KEY)?.sign(&message(self.cluster(), &what, at));
         let signature = signed.map_err(|e| CertError::malformed("the revocation", e))?;
         Ok(Revocation { what, at, signature })

@@ -113,18 +113,11 @@ suite("history", () => {
     assert.equal(await ask(inGraph(ann("<urn:test:age> 41, 43"))), true);
   });
 
-  historyStory("reports late conflicts and errors, and shows that a revert is working", async (tab) => {
-    // A test cannot write within the milliseconds that make a conflict late, so the outcomes are played here.
-    const late = { change: "inserted", subject: "<urn:test:a>", predicate: "<urn:test:p>", object: '"late"' };
-    const listed = [{ ...late, graph: null, version: "1.8" }];
-    const outcomes = [
-      { committed: "1.9", inserted: 0, deleted: 1, conflicts: 1, late_conflicts: 1, listed_conflicts: listed },
-      "fail",
-      "hold",
-    ];
+  historyStory("reports errors, and shows that a revert is working", async (tab) => {
+    const outcomes = ["fail", "hold"];
     await tab.intercept("*/api/revert*", ({ url }) => (url.includes("plan=true") ? "pass" : outcomes.shift()));
     await insert("<urn:test:a> <urn:test:p> 1");
-    for (const text of [/1 conflicting change came while .*late/, /may have committed/, /Reverting…/]) {
+    for (const text of [/may have committed/, /Reverting…/]) {
       await tab.load(`${BEAM}/#/history?${new URLSearchParams({ graph })}`);
       await openRevert(tab, 1);
       await tab.click("dialog [value=refuse]");

@@ -142,6 +142,7 @@ async fn load(client: &Client, path: &Path) -> Result<Summary> {
     let reading = Reading {
         options: Options::default(),
         skipped: None,
+        has_new_nodes: false,
         repaired: List::new(None, Path::new(REPAIRED)),
     };
     let job = Job {

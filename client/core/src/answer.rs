@@ -86,7 +86,7 @@ impl Answer {
         let head = replies
             .receive()
             .await?
-            .map(|head| Noticed::decode(&head))
+            .map(|head| Noticed::<QueryReply>::decode(&head))
             .transpose()?
             .map(|head| head.reply);
         let Some(QueryReply::Head { version, shape }) = head else { return Err(no_head()) };

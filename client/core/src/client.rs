@@ -258,8 +258,11 @@ impl Client {
     }
 
     /// The same for a request that has no such option.
-    pub(crate) fn fresh_enough(&self, position: Position) -> Position {
-        self.bounded(position).0
+    pub(crate) async fn fresh_enough(&self, position: Position) -> Result<Position, ClientError> {
+        if self.bounded(position).1.is_none() {
+            return Ok(position);
+        }
+        Ok(Position::AtLeast(Box::pin(self.version_to_read(position)).await?.version))
     }
 
     /// The same client for the writes of one user. The [history](Client::history) names that user

@@ -175,7 +175,7 @@ impl Client {
         position: Position,
         name: Option<&DatabaseName>,
     ) -> Result<Listed, ClientError> {
-        let position = self.fresh_enough(position);
+        let position = self.fresh_enough(position).await?;
         let list = self.ask_any(&ApiDatabases { position, name: name.cloned() }).await?;
         self.observe_read(position, list.version);
         Ok(list)

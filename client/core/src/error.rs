@@ -129,6 +129,9 @@ pub enum ClientError {
         /// The current version.
         now: Version,
     },
+    /// The place is of a change stream with other graphs, so a copy would lack facts or keep them.
+    #[error("the place is of a change feed with other graphs, or with rights on other graphs")]
+    OtherGraphs,
     /// The transaction had conflicts with others until the timeout. Nothing was committed.
     #[error("transaction conflict: {attempts} attempts failed; last error from {node}: {error}")]
     Conflicts {
@@ -256,7 +259,7 @@ impl ClientError {
             ClientError::EpochChanged { .. } => false,
             ClientError::Violation(_) | ClientError::Config(_) | ClientError::Endpoint(_) => false,
             ClientError::Term(_) | ClientError::Command(_) | ClientError::Prefix(_) => false,
-            ClientError::Database(_) => false,
+            ClientError::Database(_) | ClientError::OtherGraphs => false,
             // Only after an upgrade.
             ClientError::NodeTooOld { .. } => false,
             ClientError::TooLarge(_) | ClientError::TextTooLong(_) | ClientError::Over => false,
@@ -352,6 +355,7 @@ impl ClientError {
             ClientError::NodeTooOld { .. } => Some(Code::UnknownKind),
             ClientError::TooLarge(_) | ClientError::TextTooLong(_) => Some(Code::TooLarge),
             ClientError::Over => Some(Code::Invalid),
+            ClientError::OtherGraphs => Some(Code::Conflict),
             ClientError::Violation(_) => Some(Code::Rejected),
             ClientError::NoApiNode(_) => Some(Code::Unavailable),
             ClientError::Unavailable { last, .. } => {
@@ -399,7 +403,7 @@ mod tests {
     use beam_wire::{Epoch, LogIndex};
 
     /// The number of variants. A new one needs a number and a case below.
-    const VARIANTS: usize = 19;
+    const VARIANTS: usize = 20;
 
     fn variant(error: &ClientError) -> usize {
         match error {
@@ -413,6 +417,7 @@ mod tests {
             ClientError::Conflicts { .. } => 7,
             ClientError::TooLarge(_) => 8,
             ClientError::Over => 9,
+            ClientError::OtherGraphs => 19,
             ClientError::TextTooLong(_) => 15,
             ClientError::BrokenOff { .. } => 10,
             ClientError::Term(_) => 11,
@@ -500,6 +505,7 @@ mod tests {
             (PrefixError::Name("1".into()).into(), false, Some(Code::Invalid)),
             (DatabaseNameError { text: "a b".into() }.into(), false, Some(Code::Invalid)),
             (ClientError::Over, false, Some(Code::Invalid)),
+            (ClientError::OtherGraphs, false, Some(Code::Conflict)),
             (
                 ClientError::Unavailable { after: Duration::ZERO, last: None },
                 true,

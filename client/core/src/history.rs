@@ -105,8 +105,12 @@ impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<History, ClientError> {
-        let history =
-            ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
+        let history = ApiHistory {
+            after,
+            until: self.fresh_enough(until).await?,
+            subset: subset.clone(),
+            limit,
+        };
         let request = ApiHistoryRows {
             history,
             listed: Vec::new(),
@@ -167,8 +171,12 @@ pub impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<HistoryRows, ClientError> {
-        let history =
-            ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
+        let history = ApiHistory {
+            after,
+            until: self.fresh_enough(until).await?,
+            subset: subset.clone(),
+            limit,
+        };
         self.ask_any(&ApiHistoryRows {
             history,
             listed: listed.to_vec(),

@@ -14,7 +14,7 @@ use beam_wire::internal::CallerInternals;
 use beam_wire::internal::PeerInternals;
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::InDatabase;
-use beam_wire::message::notice::Noticed;
+use beam_wire::message::notice::Omissions;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep};
 use beam_wire::message::open::{Edit, EditsPiece, IDLE_MAX, Opened, StepReply, TransactionKey};
 use beam_wire::message::request::{BeginOptions, CommitOptions, UpdateOptions};
@@ -195,8 +195,8 @@ impl OpenTransaction {
             self.client.for_text(&statement.sparql)?;
             let update = statement.as_update(TransactionId::new(LogIndex(0), 0), None, false);
             let call = self.begin_step(Some(update.sparql), update.options).await?;
-            let Noticed { reply, notice } = self.finish_step(call).await?;
-            Ok(Notice::of_update(notice, reply.kept_in))
+            let (reply, omissions) = self.finish_step(call).await?;
+            Ok(Notice::of_update(omissions, reply.kept_in))
         };
         self.step(Box::pin(updating)).await
     }
@@ -360,14 +360,14 @@ impl OpenTransaction {
         Ok(())
     }
 
-    async fn finish_step(&self, mut call: StepCall) -> Result<Noticed<StepReply>, ClientError> {
+    async fn finish_step(&self, mut call: StepCall) -> Result<(StepReply, Omissions), ClientError> {
         let finished = call.finish().await;
         let no_reply = || {
             finished.err().unwrap_or(CallError::elsewhere(Code::Internal, "the step has no reply"))
         };
         let reply = call.next_encoded().await.and_then(|reply| reply.ok_or_else(no_reply));
         reply
-            .and_then(|reply| Ok(Noticed::decode(&reply)?))
+            .and_then(|reply| Ok(Omissions::decode(&reply)?))
             .map_err(|error| self.failure(error, "update"))
     }
 

@@ -8,6 +8,7 @@ use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
+use beam_wire::message::age::ApiAge;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiStatus, ApiStatusReply};
 use beam_wire::message::config::{ConfigReport, NodeConfig};
 use beam_wire::message::contain::{ApiQuarantine, Suspect};
@@ -82,7 +83,7 @@ impl Client {
         graph: Option<&Term>,
         position: Position,
     ) -> Result<Answer, ClientError> {
-        let position = self.fresh_enough(position);
+        let position = self.fresh_enough(position).await?;
         self.answer(Encoded::of(&ApiGraph { graph: graph.cloned(), position }), position).await
     }
 
@@ -274,6 +275,14 @@ pub impl Client {
             Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
             reply => reply,
         }
+    }
+
+    /// The age of the oldest write that a standby may lack. Other clusters return none.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no log node answers within the timeout.
+    async fn standby_age(&self) -> Result<Option<std::time::Duration>, ClientError> {
+        self.ask_any(&ApiAge).await
     }
 
     /// Succeeds if such a request would be served now.

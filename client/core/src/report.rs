@@ -2,7 +2,7 @@
 
 use beam_wire::Term;
 use beam_wire::message::api::{Effect, Outcome};
-use beam_wire::message::notice::{Noticed, UNUSABLE_COUNT_MAX, UnusableGeometries};
+use beam_wire::message::notice::{Omissions, UNUSABLE_COUNT_MAX, UnusableGeometries};
 use beam_wire::message::request::UpdateReply;
 use std::fmt;
 
@@ -24,11 +24,16 @@ pub struct UpdateReport {
 #[non_exhaustive]
 pub enum Notice {
     /// The default graph is the union, and the update deletes triples without naming a graph. That
-    /// reaches only the stored default graph, so queries still find them in a named graph. See
-    /// [`crate::Statement::delete_from_all_graphs`].
+    /// reaches only the stored default graph, so queries still find them in a named graph. Only
+    /// api nodes of 0.3.0 commit such an update.
     KeptInNamedGraph {
         /// One of the graphs that keep them. The caller may read it.
         graph: Term,
+    },
+    /// LOAD has dropped keys of JSON-LD with their values, because no context defines them.
+    IgnoredKeys {
+        /// Some of the keys.
+        keys: Vec<String>,
     },
     /// A spatial function has met values that are no geometries, or that it cannot compare or
     /// measure. A FILTER has dropped their rows, a BIND has left its variable unbound, or an
@@ -46,6 +51,7 @@ impl Notice {
     pub fn code(&self) -> &'static str {
         match self {
             Notice::KeptInNamedGraph { .. } => "kept_in_named_graph",
+            Notice::IgnoredKeys { .. } => "ignored_keys",
             Notice::UnusableGeometries { .. } => "unusable_geometries",
         }
     }
@@ -53,11 +59,12 @@ impl Notice {
     /// The notice of an update. Dropped rows matter more than kept facts, which a later query
     /// shows.
     pub(crate) fn of_update(
-        unusable: Option<UnusableGeometries>,
+        Omissions { unusable, ignored_keys: keys }: Omissions,
         kept_in: Option<Term>,
     ) -> Option<Notice> {
         unusable
             .map(Notice::of_unusable)
+            .or((!keys.is_empty()).then_some(Notice::IgnoredKeys { keys }))
             .or(kept_in.map(|graph| Notice::KeptInNamedGraph { graph }))
     }
 
@@ -80,6 +87,10 @@ impl fmt::Display for Notice {
                      delete-from-all-graphs.",
                 )
             }
+            Notice::IgnoredKeys { keys } => write!(
+                f,
+                "LOAD has skipped keys and names that have no meaning in its JSON-LD: {keys:?}."
+            ),
             Notice::UnusableGeometries { count: 1, example } => {
                 write!(
                     f,
@@ -100,17 +111,17 @@ impl fmt::Display for Notice {
 }
 
 impl UpdateReport {
-    pub(crate) fn of(Noticed { reply, notice }: Noticed<UpdateReply>) -> UpdateReport {
+    pub(crate) fn of((reply, omissions): (UpdateReply, Omissions)) -> UpdateReport {
         UpdateReport {
             outcome: reply.outcome,
             effect: reply.effect,
-            notice: Notice::of_update(notice, reply.kept_in),
+            notice: Notice::of_update(omissions, reply.kept_in),
         }
     }
 }
 
 impl From<UpdateReply> for UpdateReport {
     fn from(reply: UpdateReply) -> UpdateReport {
-        UpdateReport::of(Noticed { reply, notice: None })
+        UpdateReport::of((reply, Omissions::default()))
     }
 }

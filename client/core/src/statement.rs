@@ -211,6 +211,7 @@ impl Statement {
             deletes_from_all_graphs: self.deletes_from_all_graphs,
             template_graphs: self.template_graphs.clone(),
             notices: true,
+            reports_keys: true,
             ..UpdateOptions::default()
         };
         ApiModify { sparql: self.sparql.clone(), id, options }

@@ -17,6 +17,7 @@
 use crate::client::{Client, lock};
 use crate::copies::Copies;
 use crate::error::ClientError;
+use crate::internal::ClientErrorInternals;
 use crate::reach::Changes;
 use crate::report::UpdateReport;
 use crate::statement::Statement;
@@ -26,10 +27,10 @@ use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiCommitted, CommittedReply, Effect, Outcome, TransactReply};
 use beam_wire::message::database::InDatabase;
-use beam_wire::message::notice::Noticed;
+use beam_wire::message::notice::Omissions;
 use beam_wire::message::request::{ApiModify, TransactOptions, TransactRequest};
 use beam_wire::message::tagged::Encoded;
-use beam_wire::{Code, Epoch, Position, TransactionId, Version};
+use beam_wire::{Code, Epoch, Position, Problem, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
@@ -227,7 +228,7 @@ impl Client {
         client
             .anywhere(Kind::ApiModify, Changes::Planned(id), |peer, deadline| {
                 let asking = async move {
-                    Ok(UpdateReport::of(Noticed::decode(
+                    Ok(UpdateReport::of(Omissions::decode(
                         &peer.ask_encoded(request.clone(), deadline).await?,
                     )?))
                 };
@@ -430,7 +431,13 @@ impl Client {
             Some(version) => version,
             // Not `Recent`: the views of an isolated datacenter may be so old that the key would
             // expire soon.
-            None => self.query("ASK {}", Position::Latest).await?.version(),
+            None => match self.query("ASK {}", Position::Latest).await {
+                // Such a site then refuses the write itself.
+                Err(error) if matches!(error.problem(), Some(Problem::Fenced | Problem::Standby)) => {
+                    self.query("ASK {}", Position::Recent).await?.version()
+                }
+                latest => latest?.version(),
+            },
         };
         Ok((version, TransactionId::new(version.index, self.env().random_u128())))
     }

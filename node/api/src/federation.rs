@@ -98,6 +98,7 @@ impl Outside {
             has_right,
             deadline,
             without_post: Mutex::default(),
+            ignored_keys: Mutex::default(),
             calls: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
             _turn: turn,
@@ -113,6 +114,7 @@ struct Calls {
     deadline: Instant,
     /// The endpoints that have refused POST.
     without_post: Mutex<BTreeSet<String>>,
+    ignored_keys: Mutex<BTreeSet<String>>,
     calls: AtomicU64,
     bytes: AtomicU64,
     _turn: Turn,
@@ -213,13 +215,18 @@ impl beam_engine::Web for Calls {
                 released.release();
                 (beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref()), quad)
             };
-            in_parts(
-                &self.env,
-                quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)),
-                out,
-            )
-            .await
+            let quads = quads.map_err(failure)?;
+            let progress = quads.progress();
+            in_parts(&self.env, quads.map(move |quad| quad.map(&sized).map_err(failure)), out)
+                .await?;
+            self.ignored_keys.lock().expect("no holder panics").extend(progress.ignored_keys());
+            Ok(())
         }))
+    }
+
+    fn ignored_keys(&self) -> Vec<String> {
+        const KEYS_MAX: usize = 20;
+        self.ignored_keys.lock().expect("no holder panics").iter().take(KEYS_MAX).cloned().collect()
     }
 }
 

@@ -120,6 +120,7 @@ pub fn command() -> clap::Command {
 
 impl Command {
     pub fn run(self, given: &Given) -> anyhow::Result<()> {
+        given.check_database()?;
         match self {
             Command::Serve(args) => as_server("beam", || serve::run(*args)),
             Command::Demo(args) => as_server("beam", || demo::run(args)),

@@ -109,7 +109,7 @@ pub use update::{
     BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, WholeViews, plan_update,
     plan_update_in,
 };
-pub use update::{ChangesSoFar, Draft, DraftInput, Unwritten, edit_reads};
+pub use update::{Draft, DraftInput, Unwritten, edit_reads};
 
 /// What the functions of the engine return.
 pub type Result<T> = std::result::Result<T, QueryError>;

@@ -204,8 +204,9 @@ impl Guard {
 
         let may_be_foreign =
             !directory.issuers.is_empty() && !secret.starts_with(SECRET_PREFIX.as_bytes());
-        let jwt = Jwt::parse(&secret)
+        let mut jwt = Jwt::parse(&secret)
             .ok_or_else(|| if may_be_foreign { refusal::of_opaque_token() } else { refused() })?;
+        jwt.trusts_contacts = directory.trusts_contacts;
         let caller =
             Arc::new(Box::pin(self.users.identify(&self.env, &directory.issuers, &jwt)).await?);
         directory.remember(credential, caller.clone());

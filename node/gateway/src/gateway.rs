@@ -15,7 +15,7 @@ use crate::pipeline::settings_cache::SettingsCache;
 use crate::protocols::fuseki::activity::Activity;
 use crate::protocols::rdf4j::OwnPrefixes;
 use crate::server::Server;
-use crate::site::Site;
+use crate::site::{Site, Users};
 use crate::tokens::TokensError;
 use beam_client::Client;
 use beam_control::telemetry::audit::Audit;
@@ -36,7 +36,7 @@ pub struct GatewayOptions {
     pub listen: SocketAddr,
     /// The gateway's names and certificate, and the pages that may use it.
     pub site: Site,
-    /// Without tokens, every request may do what the gateway's certificate may.
+    /// Without tokens, the [users](Site::users) of the site have the rights of its certificate.
     pub tokens: Option<TokenOptions>,
     /// How its page signs in at an identity provider.
     pub login: Option<Login>,
@@ -176,6 +176,7 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
     let drain = Arc::new(Drain::new(drain));
     let Upstream { topology, clients: [client, status, metrics, health] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
+    let users = if tokens.is_some() { Users::All } else { site.users };
     let (access, monitor) =
         (Arc::new(Access::start(&env, tokens, limits)?), Monitor::new(status, metrics, topology));
     let running = Running::default();
@@ -211,7 +212,7 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
     let handler = Arc::new(move |request, connection| {
         admit::answer(gateway.clone(), request, connection).boxed()
     });
-    Server::start(&env, listen, tls, drain, handler)
+    Server::start(&env, listen, tls, users, drain, handler)
         .await
         .map_err(|error| GatewayError::Listen(listen, error))
 }

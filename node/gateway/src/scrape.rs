@@ -40,7 +40,8 @@ pub async fn start(
         });
         answering.boxed()
     };
-    Server::start(env, address, None, Arc::default(), Arc::new(handler)).await
+    Server::start(env, address, None, crate::site::Users::All, Arc::default(), Arc::new(handler))
+        .await
 }
 
 async fn answer(

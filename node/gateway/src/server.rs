@@ -3,6 +3,8 @@
 use crate::drain::Drain;
 use crate::http::body::{Request, Response, Watched};
 use crate::http::connection::{Connection, Connections, FIRST_REQUEST_WITHIN};
+use crate::http::owner;
+use crate::site::Users;
 use crate::tls::Tls;
 use crate::tokens::Credential;
 use beam_wire::env::{Env, Task};
@@ -61,6 +63,7 @@ impl Server {
         env: &Env,
         address: SocketAddr,
         tls: Option<Arc<Tls>>,
+        users: Users,
         drain: Arc<Drain>,
         handler: Arc<Handler>,
     ) -> io::Result<Server> {
@@ -75,7 +78,7 @@ impl Server {
         let mut tasks = Vec::from_iter(
             tls.clone().map(|tls| env.tasks().serve("http.tls", tls.follow(env.clone()))),
         );
-        let serving = Serving { env: env.clone(), tls, handler, stop };
+        let serving = Serving { env: env.clone(), tls, users, handler, stop };
         tasks.push(env.tasks().serve("http.accept", serving.accept(listener, connections.clone())));
         Ok(Server { env: env.clone(), url, connections, drain, closing, tasks })
     }
@@ -117,6 +120,7 @@ impl Server {
 struct Serving {
     env: Env,
     tls: Option<Arc<Tls>>,
+    users: Users,
     handler: Arc<Handler>,
     stop: watch::Receiver<()>,
 }
@@ -150,6 +154,10 @@ impl Serving {
 
     async fn serve(mut self, socket: TcpStream, connection: Arc<Connection>) -> io::Result<()> {
         socket.set_nodelay(true)?;
+        if self.users == Users::Own {
+            let (client, server) = (socket.peer_addr()?, socket.local_addr()?);
+            connection.is_of_own_user.get_or_init(|| owner::is_own(client, server));
+        }
         // hyper closes its socket without reading the rest.
         let socket = socket.into_std()?;
         let (twin, socket) = (socket.try_clone()?, TcpStream::from_std(socket)?);

@@ -1,15 +1,17 @@
-//! Keeps pages of other sites out, unless the operator has allowed them.
+//! Keeps pages of other sites out, unless the operator has allowed them. A gateway without tokens
+//! also keeps out proxies, and the other users of its machine.
 //!
 //! A browser lets any page send requests to this machine. It names that page in `Origin`, or at
 //! least its relation to us in `Sec-Fetch-Site`. A page whose own DNS name was pointed here counts
 //! as ours for the browser, but has that name in `Host`.
 
 use crate::http::body::{Response, empty, header};
+use crate::http::connection::Connection;
 use crate::http::problem::Problem;
 use crate::tls::Tls;
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
-use hyper::{HeaderMap, StatusCode, Version};
+use hyper::{HeaderMap, StatusCode};
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -27,7 +29,23 @@ pub struct Site {
     /// How many proxies each request has passed. With any, the gateway believes what they say of
     /// its host, scheme and sender.
     pub proxies: u8,
+    /// Whom the gateway serves if it has no tokens.
+    pub users: Users,
 }
+
+/// Some users of this machine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Users {
+    /// The one who runs the gateway.
+    #[default]
+    Own,
+    /// All of them.
+    All,
+}
+
+/// The headers by which proxies name themselves or their clients.
+const OF_PROXIES: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
 /// Which other pages may read a response.
 pub(super) enum Readers {
@@ -64,8 +82,7 @@ impl Site {
     /// of a connection's first request.
     ///
     /// nginx sends the name of its `upstream` block, such as `beam`. A name without a dot is
-    /// accepted where it cannot serve another page: no browser speaks HTTP/1.0, and that page has
-    /// no token.
+    /// accepted if the gateway has tokens, which a page under such a name lacks.
     pub(super) fn check_host<'c>(
         &self,
         head: &Parts,
@@ -87,17 +104,40 @@ impl Site {
         let url = first.get().filter(is_same).map(Cow::Borrowed).or_else(parse);
         let url = url.ok_or_else(|| Problem::invalid("the Host header is missing or invalid"))?;
         first.get_or_init(|| Url::clone(&url));
-        let may_be_upstream = has_tokens || head.version == Version::HTTP_10;
         match url.host() {
             // The proxy decides which names lead here, and the gateway has tokens.
             _ if self.proxies > 0 => Ok(url),
-            Some(Host::Domain(name)) if may_be_upstream && !name.contains('.') => Ok(url),
+            Some(Host::Domain(name)) if has_tokens && !name.contains('.') => Ok(url),
             Some(Host::Domain(name)) if !self.has_name(name) => Err(Problem::denied(format!(
                 "{name} is not a name of this server. Use its IP address, or start the gateway \
                  with --url and its public URL. A proxy must pass on the client's Host (in nginx: \
                  `proxy_set_header Host $http_host`)"
             ))),
             _ => Ok(url),
+        }
+    }
+
+    /// Checks the sender of a request to a gateway without tokens.
+    pub(super) fn check_user(
+        &self,
+        headers: &HeaderMap,
+        connection: &Connection,
+    ) -> Result<(), Problem> {
+        const HOW: &str = "Start it with tokens, or with --all-users for the users of this machine";
+        if let Some(name) = OF_PROXIES.iter().find(|name| headers.contains_key(**name)) {
+            return Err(Problem::denied(format!(
+                "this gateway has no tokens, so it serves no request that a proxy has forwarded \
+                 (header {name}). Start it with --behind-proxy, and with --tokens or --public"
+            )));
+        }
+        match (self.users, connection.is_of_own_user.get()) {
+            (Users::All, _) | (_, Some(Ok(true))) => Ok(()),
+            (_, Some(Err(error))) => Err(Problem::denied(format!(
+                "this gateway has no tokens, and cannot find out which user calls it ({error}). {HOW}"
+            ))),
+            _ => Err(Problem::denied(format!(
+                "this gateway has no tokens, so it serves only the user who has started it. {HOW}"
+            ))),
         }
     }
 
@@ -180,8 +220,8 @@ pub(super) fn protect(headers: &mut HeaderMap, readers: Readers) {
     headers.insert(
         header::ACCESS_CONTROL_EXPOSE_HEADERS,
         value(
-            "Beam-Version, Beam-Session, Beam-Time, Beam-Notice, Beam-Place, Beam-Latest, ETag, \
-             Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After",
+            "Beam-Version, Beam-Session, Beam-Time, Beam-Age, Beam-Notice, Beam-Place, Beam-Latest, \
+             ETag, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After",
         ),
     );
 }

@@ -3,10 +3,11 @@
 
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Start, Summary, name_in_history};
-use crate::journal::{Journal, OLD_FACTS_STAY};
+use crate::journal::Journal;
 use crate::numbers::Numbers;
 use crate::pipeline::{Event, History, WrittenBatch, load_with};
 use crate::plural::count;
+use crate::undo::undo;
 use crate::{Interrupted, Temporary, whole};
 use anyhow::{Result, anyhow};
 use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, SHAPES_GRAPH};
@@ -19,7 +20,7 @@ use beam_client_core::internal::FileLoadCalls;
 use beam_client_core::internal::NamedLoadCalls;
 use beam_client_core::internal::ProofCalls;
 use beam_rdf::batch::{BatchError, Batches, batches};
-use beam_rdf::read::{FileNumber, Progress, Quad, Quads, file_name};
+use beam_rdf::read::{FileNumber, Numbering, Progress, Quad, Quads, file_name};
 use beam_wire::{Code, Position, Term};
 use futures::stream;
 use indicatif::HumanCount;
@@ -91,7 +92,7 @@ impl<'a> Load<'a> {
     /// Prepares a load. Nothing is sent yet.
     pub fn new(client: &'a Client, job: Job) -> Load<'a> {
         Load {
-            numbers: Arc::new(Numbers::new(&job.files, &job.reading.options, client.env())),
+            numbers: Arc::new(Numbers::new(&job, client.env())),
             client,
             named: Arc::new(NamedLoad::new()),
             summary: Summary::default(),
@@ -152,6 +153,7 @@ impl<'a> Load<'a> {
         let env = self.client.env().clone();
         if self.job.settings.start == Start::Resume {
             self.journal.resume(self.client, &self.job.files).await?;
+            self.undo_if_relabelled().await?;
         }
         self.journal.load().into_iter().for_each(|id| self.named.resume(id));
         self.named.set_proof(self.journal.proof());
@@ -160,6 +162,7 @@ impl<'a> Load<'a> {
             self.write_rest().await?;
         }
         self.findings.note_rest();
+        self.summary.ignored_keys = std::mem::take(&mut self.findings.ignored_keys);
         self.findings.keep_prefixes(self.client).await;
         if !self.shapes.is_empty() {
             self.write_shapes().await?;
@@ -183,6 +186,37 @@ impl<'a> Load<'a> {
              {applied:.1} s"
         );
         self.job.observer.note(&line);
+        Ok(())
+    }
+
+    /// The blank nodes of a file are named by its whole content. So if the file of an interrupted
+    /// load was corrected, the next load of it would not find the nodes that are loaded so far.
+    async fn undo_if_relabelled(&mut self) -> Result<()> {
+        let (Some(old), Some(load)) = (self.journal.file_number(), self.journal.load()) else {
+            return Ok(());
+        };
+        let Some(path) = self.job.files.get(self.journal.files()).cloned() else { return Ok(()) };
+        if self.job.reading.has_new_nodes || !self.journal.has_whole_load() {
+            return Ok(());
+        }
+        let (name, options) = (file_name(&path), self.job.reading.options.clone());
+        let new = match self.numbers.of(&path) {
+            Numbering::Given(number) => number,
+            Numbering::OfContent(_) => {
+                self.client.env().blocking(move || options.number_of(&path)).await?
+            }
+        };
+        if new == old {
+            return Ok(());
+        }
+
+        let why = format!("{name} has blank nodes, and has changed since the interruption");
+        self.job.observer.note(&format!("{why}: undoing {load}, and loading everything"));
+        let undone = undo(self.client, load).await;
+        undone.map_err(|error| {
+            self.journal.refusal(&format!("{why}, and {load} cannot be undone: {error}"))
+        })?;
+        self.journal.restart();
         Ok(())
     }
 
@@ -397,11 +431,9 @@ impl<'a> Load<'a> {
                 return Ok((batches.divert_shapes(to_shapes), open));
             }
             let name = file_name(&self.job.files[self.journal.files()]);
-            self.job.observer.note(&format!(
-                "{name}: has changed since the interruption, and is loaded from its beginning. \
-                 {OLD_FACTS_STAY}"
-            ));
-            self.journal.restart_file();
+            let why =
+                format!("{name} has changed before the place at which its load was interrupted");
+            return Err(self.journal.refusal(&why));
         }
         self.open_next(None).map(|(batches, open)| (batches.divert_shapes(to_shapes), open))
     }
@@ -410,7 +442,8 @@ impl<'a> Load<'a> {
     /// interrupted load.
     fn open_next(&self, number: Option<u64>) -> Result<(Batches, OpenFile)> {
         let (path, options) = (&self.job.files[self.journal.files()], &self.job.reading.options);
-        let quads = options.open(path, number.or(self.numbers.of(path)))?;
+        let quads =
+            options.open(path, number.map_or_else(|| self.numbers.of(path), Numbering::Given))?;
         let open = OpenFile::of(&quads);
         let batches = batches(quads, self.job.settings.batch.unwrap_or(FACTS_PER_TRANSACTION));
         Ok(match self.job.reading.skipped.clone() {

@@ -1,18 +1,22 @@
 //! Which files to load: those that are named, and all RDF files in directories.
 
-use beam_rdf::format::{Compression, Format};
+use crate::list::{REPAIRED, SKIPPED};
+use beam_rdf::format::Format;
 use beam_rdf::read::{Options, ReadError, is_stdin, may_be_rdf};
 use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The endings of the names of old copies.
+const OF_COPIES: [&str; 4] = ["~", ".bak", ".old", ".orig"];
+
 /// The files of a load.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Files {
     /// In the order of the arguments; those of a directory by name.
     pub found: Vec<PathBuf>,
-    /// Files in directories that are no RDF by their names, and archives and JSON without RDF.
+    /// Files in directories that have no RDF.
     pub others: Vec<PathBuf>,
 }
 
@@ -42,13 +46,21 @@ fn check(path: &Path, options: &Options) -> Result<(), ReadError> {
     if is_regular { options.open(path, Some(0)).map(drop) } else { Ok(()) }
 }
 
-/// Whether a file in a directory is loaded. A directory may hold copies and notes that begin like
-/// RDF, so the name counts here.
-fn has_facts(path: &Path) -> bool {
+/// Whether a file in a directory is loaded. The copy that an editor or a person has left has old
+/// facts, so it is neither loaded nor left out unasked.
+fn has_facts(path: &Path) -> Result<bool, ReadError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-    let (name, _) = Compression::of_name(&name);
-    let may_have_facts = (name.ends_with(".zip") || name.ends_with(".json")) && path.is_file();
-    Format::of_input(path).is_some() || (may_have_facts && may_be_rdf(path))
+    if !path.is_file() {
+        return Ok(Format::of_input(path).is_some());
+    }
+    if [SKIPPED, REPAIRED].contains(&name.as_str()) || !may_be_rdf(path) {
+        return Ok(false);
+    }
+    if !OF_COPIES.iter().any(|ending| name.ends_with(ending)) {
+        return Ok(true);
+    }
+    let why = "it has RDF, and the name of an old copy: move it away, or name the files to load";
+    Err(ReadError::of_file(path, why.into()))
 }
 
 fn failed(path: &Path, error: &io::Error) -> ReadError {
@@ -87,7 +99,7 @@ impl Files {
             let path = directory.join(name);
             if !is_file && path.is_dir() {
                 self.search(&path, visited)?;
-            } else if has_facts(&path) {
+            } else if has_facts(&path)? {
                 self.found.push(path);
             } else {
                 self.others.push(path);

@@ -7,19 +7,22 @@ use beam_client::Client;
 use beam_rdf::read::Progress;
 use beam_wire::settings::PREFIXES_MAX;
 use indicatif::HumanBytes;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 /// A load of more files prints no line for each.
 const LISTED_FILES_MAX: usize = 20;
 /// A load of that many files prints so many different warnings, each for its first file.
 const WARNINGS_MAX: usize = 20;
+const IGNORED_KEYS_MAX: usize = 100;
 
 /// What the files of one load had so far.
 pub struct Findings {
     files: usize,
     /// The first namespace of each prefix that was not offered to the database yet.
     prefixes: BTreeMap<String, String>,
+    /// The first keys of JSON-LD that were skipped.
+    pub ignored_keys: BTreeSet<String>,
     warned: HashSet<String>,
     /// The files with a warning that was not printed.
     unprinted: u64,
@@ -32,6 +35,7 @@ impl Findings {
         Findings {
             files,
             prefixes: BTreeMap::new(),
+            ignored_keys: BTreeSet::new(),
             warned: HashSet::new(),
             unprinted: 0,
             observer,
@@ -44,6 +48,9 @@ impl Findings {
             if self.prefixes.len() < PREFIXES_MAX {
                 self.prefixes.entry(prefix).or_insert(namespace);
             }
+        }
+        if self.ignored_keys.len() < IGNORED_KEYS_MAX {
+            self.ignored_keys.extend(file.ignored_keys());
         }
         if self.lists_files() {
             self.observer.note(&format!(
@@ -113,13 +120,6 @@ fn warnings(name: &str, file: &Progress) -> Vec<String> {
     if file.has_relative_iris() {
         all.push(format!(
             "{name}: relative IRIs are relative to the URL of the file; `--base IRI` changes that"
-        ));
-    }
-    let keys = Vec::from_iter(file.ignored_keys().iter().map(|key| format!("{key:?}"))).join(", ");
-    if !keys.is_empty() {
-        all.push(format!(
-            "warning: {name}: keys and names that have no meaning in this JSON-LD were skipped \
-             with their values: {keys}"
         ));
     }
     all.extend(file.warnings().iter().map(|warning| format!("warning: {name}: {warning}")));

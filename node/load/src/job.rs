@@ -115,6 +115,8 @@ pub struct Reading {
     pub options: Options,
     /// The list of skipped parts; none if nothing may be skipped.
     pub skipped: Option<List>,
+    /// Blank nodes are new, although an earlier load has had the same files.
+    pub has_new_nodes: bool,
     /// The list of repairs.
     pub repaired: List,
 }
@@ -156,6 +158,8 @@ impl Reading {
 pub struct Summary {
     /// Each file with the number of its facts.
     pub files: Vec<(String, u64)>,
+    /// Some keys of JSON-LD that no context defines.
+    pub ignored_keys: BTreeSet<String>,
     /// A version that has them all; none if nothing was committed.
     pub version: Option<Version>,
     /// The name of the load in the history.

@@ -3,7 +3,7 @@
 use crate::job::{Job, Observer};
 use crate::plural::count;
 use crate::record::{FilesHash, Record, RecordFile};
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use beam_client::{Client, Version};
 use beam_client_core::{LoadId, NamedLoad, Proof};
 use beam_rdf::batch::FactPosition;
@@ -15,11 +15,6 @@ use tokio::time::Instant;
 
 /// What is loaded within this time before a SIGKILL is loaded again.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
-
-/// Follows the note that a load cannot go on, because a file has changed.
-pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a changed file may \
-                                  be there twice: `beam load --compare` prints the patch that \
-                                  removes them";
 
 pub struct Journal {
     /// The file of the record; none if the load can't go on after an interruption.
@@ -48,7 +43,8 @@ impl Journal {
         }
     }
 
-    /// Continues an interrupted load, unless its files or the database have changed.
+    /// Continues an interrupted load, unless the database has lost it. Fails if the files that it
+    /// has loaded have changed.
     pub async fn resume(&mut self, client: &Client, files: &[PathBuf]) -> Result<()> {
         let found = match self.file.as_ref().map(RecordFile::read) {
             None | Some(Ok(None)) => return Ok(()),
@@ -61,18 +57,16 @@ impl Journal {
                 return Ok(());
             }
         };
-        if !found.begins(files) {
-            self.observer.note(&format!(
-                "an interrupted load can't go on, because its files have changed: loading \
-                 everything. {OLD_FACTS_STAY}"
-            ));
-        } else if !found.is_in(client).await? {
+        if !found.is_in(client).await? {
             self.observer.note(
                 "an interrupted load can't go on, because its facts are not in the database: \
                  loading everything",
             );
         } else {
             self.record = found;
+            if !self.record.begins(files) {
+                return Err(self.refusal("files have changed since an interrupted load took them"));
+            }
             self.observer.note(&format!(
                 "going on after {}, which an interrupted load has loaded (--restart loads all)",
                 self.so_far()
@@ -140,19 +134,39 @@ impl Journal {
         }
         // Also without a record on disk, the next file must not be searched for the place of this
         // one.
-        self.restart_file();
+        self.record.restart_file();
         self.record.files = files.len();
     }
 
-    /// The next file has changed, and is loaded from its beginning.
-    pub fn restart_file(&mut self) {
-        self.record.restart_file();
+    /// Whether the same job has loaded all facts of the load so far.
+    pub fn has_whole_load(&self) -> bool {
+        !self.record.has_other_files
+    }
+
+    /// The interrupted load is undone.
+    pub fn restart(&mut self) {
+        (self.record, self.files_hash) = Default::default();
+        if let Some(file) = &self.file {
+            let removed = file.remove();
+            self.check(removed);
+        }
+    }
+
+    /// To go on would leave old facts beside the new ones, and their blank nodes twice.
+    pub fn refusal(&self, why: &str) -> anyhow::Error {
+        let undo = self.load().map(|load| format!(", which `beam revert {load}` removes"));
+        anyhow!(
+            "{why}. The database still has the old facts{}. To load everything beside what the \
+             database has then, run `beam load` with --restart",
+            undo.unwrap_or_default()
+        )
     }
 
     /// Forgets the files that are loaded, because the next command will leave them out. Returns
     /// their number.
     pub fn hand_over_files(&mut self) -> usize {
         (self.record.files_hash, self.files_hash) = Default::default();
+        self.record.has_other_files |= self.record.files > 0;
         std::mem::take(&mut self.record.files)
     }
 

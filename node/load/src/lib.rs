@@ -17,6 +17,7 @@ mod pipeline;
 pub mod plural;
 mod record;
 mod transaction;
+mod undo;
 pub mod whole;
 
 pub use batched::Load;

@@ -1,10 +1,10 @@
 //! The numbers that keep the blank nodes of files apart.
 //!
 //! The reader takes the hash of a file for its number, so that loading it again describes the same
-//! nodes. That does not work for a pipe, which cannot be read twice, nor for a file with the same
-//! bytes as an earlier one of its load.
+//! nodes. That does not work for a file with the same bytes as an earlier one of its load.
 
-use beam_rdf::read::Options;
+use crate::job::Job;
+use beam_rdf::read::{Copies, Numbering};
 use beam_wire::env::Env;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -15,16 +15,20 @@ use std::path::{Path, PathBuf};
 const BEGINNING_BYTES: u64 = 64 << 10;
 
 /// The numbers that the reader cannot find by itself.
-pub struct Numbers(BTreeMap<PathBuf, u64>);
+pub struct Numbers {
+    given: BTreeMap<PathBuf, u64>,
+    /// Pipes are compared only when they are read.
+    pipes: Copies,
+}
 
 impl Numbers {
-    /// Gives each file a random number, so that its blank nodes are new.
-    pub fn random(files: &[PathBuf], env: &Env) -> Numbers {
-        Numbers(files.iter().map(|path| (path.clone(), env.random_u64())).collect())
-    }
-
-    /// Gives numbers to the pipes and the copies among some files.
-    pub fn new(files: &[PathBuf], options: &Options, env: &Env) -> Numbers {
+    /// Gives numbers to the files of a job that need them.
+    pub fn new(Job { files, reading, .. }: &Job, env: &Env) -> Numbers {
+        if reading.has_new_nodes {
+            let given = files.iter().map(|path| (path.clone(), env.random_u64())).collect();
+            return Numbers { given, pipes: Copies::default() };
+        }
+        let options = &reading.options;
         let size = |path: &Path| {
             options.file_of(path).metadata().ok().filter(|own| own.is_file()).map(|own| own.len())
         };
@@ -33,8 +37,7 @@ impl Numbers {
             let file = File::open(options.file_of(path)).ok()?;
             Some(*blake3::Hasher::new().update_reader(file.take(bytes)).ok()?.finalize().as_bytes())
         };
-        let pipes = files.iter().filter(|path| size(path).is_none());
-        let mut numbers = BTreeMap::from_iter(pipes.map(|path| (path.clone(), env.random_u64())));
+        let mut numbers = BTreeMap::new();
 
         let of_one_size = alike(BTreeSet::from_iter(files), size);
         let with_one_beginning =
@@ -53,12 +56,13 @@ impl Numbers {
                 );
             }
         }
-        Numbers(numbers)
+        Numbers { given: numbers, pipes: Copies::default() }
     }
 
-    /// The number of a file; none if the reader is to take its hash.
-    pub fn of(&self, path: &Path) -> Option<u64> {
-        self.0.get(path).copied()
+    /// Where the number of a file comes from.
+    pub fn of(&self, path: &Path) -> Numbering {
+        let of_content = || Numbering::OfContent(self.pipes.clone());
+        self.given.get(path).copied().map_or_else(of_content, Numbering::Given)
     }
 }
 

@@ -43,6 +43,9 @@ pub struct Record {
     pub ask: Option<String>,
     /// The name of the load in the history, which the rest of it gets, too.
     pub load: Option<LoadId>,
+    /// That load also has earlier files, which the job no longer names.
+    #[serde(default)]
+    pub has_other_files: bool,
 }
 
 impl Record {

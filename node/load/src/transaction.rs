@@ -66,6 +66,9 @@ pub enum ReplaceError<E> {
          empty file with --allow-empty"
     )]
     NoFacts,
+    /// One of several files has no facts, perhaps because the job that writes it has failed.
+    #[error("{0} has no facts: check that file, or add --allow-empty; nothing was changed")]
+    EmptyFile(String),
     /// The transaction failed.
     #[error("{0}")]
     Write(E),
@@ -137,6 +140,12 @@ async fn commit_files<B: Bulk>(
 
     if graphs != Graphs::Any && read.iter().all(|file| file.facts == 0) && !may_be_empty {
         return Err(ReplaceError::NoFacts);
+    }
+    let is_empty = |file: &&ReadFile| file.facts == 0 && !file.progress.is_only_context();
+    if let (Graphs::Replaced(_, IfEmpty::Refuse), Some(file)) =
+        (&graphs, read.iter().find(is_empty))
+    {
+        return Err(ReplaceError::EmptyFile(file.name.clone()));
     }
     let commit = bulk.commit(&read).await.map_err(ReplaceError::Write)?;
     Ok((read, commit))

@@ -80,6 +80,7 @@ where
         summary.files.push((name, facts));
     }
     findings.note_rest();
+    summary.ignored_keys = std::mem::take(&mut findings.ignored_keys);
     let version = summary.version.context("the commit has no version")?;
     observer.note(&format!("{verb} {} at version {version}", count(summary.facts(), "fact")));
     Ok((summary, findings))

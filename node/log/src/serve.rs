@@ -6,6 +6,7 @@ use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
 use beam_remote::log::pipeline::Class;
+use beam_wire::message::age::{Behind, Tail};
 use beam_wire::message::log::{
     LogAppendMarked, LogChange, LogClock, LogContact, LogDiscard, LogFollow, LogInfo, LogPlace,
     LogProve, LogRecover, LogScan, LogSeal, LogStamps, LogStatus, LogWitness,
@@ -24,7 +25,7 @@ pub(super) fn serve(log: &Log, call: Incoming) -> Answer<'_> {
         LogAppendMarked => streams(append),
         LogFollow => streams(follow),
         LogContact => streams(report_contact),
-        TailRequest => replies(tail),
+        TailRequest => streams(tail),
         LogProve => replies(prove),
         LogPlace => replies(place),
         LogInfo => replies(describe),
@@ -65,7 +66,13 @@ async fn report_contact(log: &Log, call: Handle<LogContact>) -> Result<(), CallE
     contact::report(log.in_contact.subscribe(), call).await
 }
 
-async fn tail(log: &Log, call: &mut Handle<TailRequest>) -> Reply<TailRequest> {
+async fn tail(log: &Log, mut call: Handle<TailRequest>) -> Result<(), CallError> {
+    let reply = newest(log, &mut call).await?;
+    let fence = call.request.options.notices.then(|| log.backups.fence(&log.readiness)).flatten();
+    call.reply_encoded(&Tail { reply, notice: fence.map(Behind::Fenced) }.encode()).await
+}
+
+async fn newest(log: &Log, call: &mut Handle<TailRequest>) -> Reply<TailRequest> {
     let TailRequest { tail, options } = &call.request;
     if options.appends {
         return log.tail().commit_blank(&call.request, call.deadline).await;

@@ -19,8 +19,8 @@ use beam_wire::term::{Term, TermError};
 use documents::{Document, Documents, Input, Origin};
 pub use encoding::Encoding;
 pub use jsonld::{Contexts, Neighbours, StoredContexts, check_context};
-pub use labels::FileNumber;
 use labels::Labels;
+pub use labels::{Copies, FileNumber, Numbering};
 use lines::{Lines, SomeLines};
 pub use odd_terms::{OddTerms, Repairs};
 pub use progress::{OtherMembers, Progress};
@@ -41,6 +41,7 @@ mod compression;
 mod content;
 mod documents;
 mod encoding;
+mod hashed;
 mod jsonld;
 mod labels;
 mod library_errors;
@@ -219,24 +220,20 @@ pub fn read(
 
 impl Options {
     /// Opens a file, or stdin for `-`. Archives, compressions, encodings and formats are recognised
-    /// by their first bytes. `load` distinguishes the blank nodes of this file from all others.
-    /// Without it, the file's content does, and the graph: it must be a regular file.
+    /// by their first bytes. `numbering` tells the blank nodes of this file from all others.
     ///
     /// # Errors
     /// If the file doesn't exist, or is no RDF.
-    pub fn open(&self, path: &Path, load: Option<u64>) -> Result<Quads, ReadError> {
+    pub fn open(&self, path: &Path, numbering: impl Into<Numbering>) -> Result<Quads, ReadError> {
+        let numbering = numbering.into();
         let error = |error: io::Error| failure(&file_name(path), error.to_string());
-        let labels = match load {
-            Some(load) => Labels::new(load.into()),
-            None => Labels::of_content(self.file_of(path).to_owned(), format!("{:?}", self.graph)),
+        let stream = |input: Box<dyn Read + Send>| {
+            let (labels, input) = Labels::of_stream(input, numbering.clone(), self.graph.as_ref());
+            (labels, Input::Stream(input))
         };
         if is_stdin(path) {
-            return self.clone().read(
-                Input::Stream(Box::new(io::stdin())),
-                &file_name(path),
-                Origin::Stream,
-                labels,
-            );
+            let (labels, input) = stream(Box::new(io::stdin()));
+            return self.clone().read(input, &file_name(path), Origin::Stream, labels);
         }
         let file = File::open(self.file_of(path)).map_err(error)?;
         let metadata = file.metadata().map_err(error)?;
@@ -244,8 +241,11 @@ impl Options {
             return Err(failure(&file_name(path), "is a directory".into()));
         }
 
-        let input =
-            if metadata.is_file() { Input::File(file) } else { Input::Stream(Box::new(file)) };
+        let (labels, input) = match numbering {
+            _ if !metadata.is_file() => stream(Box::new(file)),
+            Numbering::Given(number) => (Labels::new(number.into()), Input::File(file)),
+            Numbering::OfContent(_) => (self.labels_of(path), Input::File(file)),
+        };
         let mut quads = match self.downloads.get(path) {
             Some((_, said)) => {
                 let options = Options {
@@ -268,6 +268,18 @@ impl Options {
         Ok(quads)
     }
 
+    /// The number that the content of a regular file gives its blank nodes.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn number_of(&self, path: &Path) -> io::Result<u64> {
+        self.labels_of(path).load()
+    }
+
+    fn labels_of(&self, path: &Path) -> Labels {
+        Labels::of_file(self.file_of(path).to_owned(), self.graph.as_ref())
+    }
+
     /// Reads the body of an HTTP request; `name` is for messages. No file is read for it. Without a
     /// format, its name and its content decide.
     ///
@@ -278,16 +290,12 @@ impl Options {
         input: impl Read + Send + 'static,
         name: &str,
         format: impl Into<Option<Format>>,
-        load: u64,
+        numbering: impl Into<Numbering>,
         allowance: Allowance,
     ) -> Result<Quads, ReadError> {
         let options = Options { format: format.into(), ..self.clone() };
-        options.read(
-            Input::Stream(Box::new(input)),
-            name,
-            Origin::Body(allowance),
-            Labels::new(load.into()),
-        )
+        let (labels, input) = Labels::of_stream(input, numbering.into(), self.graph.as_ref());
+        options.read(Input::Stream(input), name, Origin::Body(allowance), labels)
     }
 
     /// The file that has the content of a path or of a downloaded URL.
@@ -325,9 +333,13 @@ impl Options {
     }
 }
 
-/// Whether a file is RDF by its content, or an archive with RDF. That holds for a damaged archive,
-/// too, so that its load says what is wrong.
+/// Whether a file is RDF by its name or its content, or an archive with RDF. That holds for a
+/// damaged archive and for a format that Beam does not read, too, so that its load says what is
+/// wrong.
 pub fn may_be_rdf(path: &Path) -> bool {
+    if let Some(is_rdf) = documents::is_rdf_by_name(path) {
+        return is_rdf;
+    }
     let Ok(file) = File::open(path) else { return true };
     let (labels, progress) = (Arc::new(Labels::new(0.into())), Progress::default());
     // Under a name without an extension, only the content counts.

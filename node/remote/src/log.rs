@@ -27,6 +27,7 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
+use beam_wire::message::age::Tail;
 use beam_wire::message::log::{
     Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply,
     LogProve, LogProveReply, LogRecover, LogRecoverReply, LogScan, LogSeal, LogStamps, LogStatus,
@@ -182,25 +183,38 @@ impl RemoteLog {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Version, CallError>> {
         Box::pin(async move {
-            self.ask_tail(&LogTail { linearizable, forwarded: false }.into(), deadline).await
+            let tail = LogTail { linearizable, forwarded: false };
+            Ok(self.ask_tail(&tail.into(), deadline).await?.reply)
         })
     }
 
-    /// As a linearizable [`RemoteLog::tail`], which `[log] local_reads` makes local. It is then as
-    /// right as the clocks of the log nodes.
-    pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
+    /// As [`RemoteLog::tail`], with the reason why another site may have newer data.
+    pub fn noticed_tail(
+        &self,
+        linearizable: bool,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Tail, CallError>> {
+        let tail = LogTail { linearizable, forwarded: false };
+        let options = TailOptions { notices: true, ..TailOptions::default() };
+        Box::pin(async move { self.ask_tail(&TailRequest { tail, options }, deadline).await })
+    }
+
+    /// As a linearizable [`RemoteLog::noticed_tail`], which `[log] local_reads` makes local. It is
+    /// then as right as the clocks of the log nodes.
+    pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Tail, CallError>> {
         let tail = LogTail { linearizable: true, forwarded: false };
-        let request =
-            TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } };
-        Box::pin(async move { self.ask_tail(&request, deadline).await })
+        let options = TailOptions { trusts_clocks: true, notices: true, ..TailOptions::default() };
+        Box::pin(async move { self.ask_tail(&TailRequest { tail, options }, deadline).await })
     }
 
     /// Commits an empty entry, and returns its version. A leader of 0.3.0 only confirms its newest
     /// version.
     pub fn commit_blank(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
         let tail = LogTail { linearizable: true, forwarded: false };
-        let options = TailOptions { trusts_clocks: false, appends: true };
-        Box::pin(async move { self.ask_tail(&TailRequest { tail, options }, deadline).await })
+        let options = TailOptions { appends: true, ..TailOptions::default() };
+        Box::pin(
+            async move { Ok(self.ask_tail(&TailRequest { tail, options }, deadline).await?.reply) },
+        )
     }
 
     /// Whether a majority confirms a leader now. Each log node names the last leader that it

@@ -1,11 +1,11 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
-//! `en-GB`. So `=`, IN and sameTerm ignore the case of what LANG returns.
+//! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns.
 
-use crate::algebra::{Element, Expression, Operator, Pattern};
+use crate::algebra::{Element, Expression, Operator, Pattern, Values};
 use crate::tokens::{Kind, Token, tokens};
 use crate::{Child, Dialect};
 use oxrdf::vocab::xsd;
-use oxrdf::{Literal, Variable};
+use oxrdf::{Literal, Term, Variable};
 use std::collections::HashSet;
 
 /// A longer text is not searched for how it uses LANG.
@@ -113,6 +113,7 @@ impl Tags {
 
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
+            Child::Pattern(Pattern::Values(values)) => return self.respell(values),
             Child::Pattern(pattern) => {
                 return pattern.children_mut(&mut |child| self.rewrite(child));
             }
@@ -145,6 +146,21 @@ impl Tags {
                 self.lower(operand)
             } else {
                 self.rewrite(Child::Expression(operand))
+            }
+        }
+    }
+
+    /// Gives the cells of VALUES that join with a tag the case that LANG returns.
+    fn respell(&self, Values { variables, cells, .. }: &mut Values) {
+        for (variable, cell) in variables.iter().cycle().zip(cells) {
+            if let Some(Term::Literal(literal)) = cell
+                && literal.datatype() == xsd::STRING
+                && self.variables.contains(variable)
+            {
+                *literal = Literal::new_simple_literal(match self.has_usual_case {
+                    true => beam_functions::usual_case(literal.value()),
+                    false => literal.value().to_ascii_lowercase(),
+                });
             }
         }
     }

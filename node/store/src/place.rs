@@ -19,7 +19,14 @@ impl Store {
         let (_, leader, proposed) =
             whole.notes.place.filter(|(index, ..)| *index == applied).unwrap_or_default();
         let version = Version { epoch: rules.epoch, index: applied };
-        Some(Place { log: whole.notes.log, version, leader, proposed, format: Some(rules.format) })
+        Some(Place {
+            log: whole.notes.log,
+            version,
+            leader,
+            proposed,
+            format: Some(rules.format),
+            graphs: None,
+        })
     }
 
     /// Notes which log the view follows. That is saved with the next state, so before any entry of

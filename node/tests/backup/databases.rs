@@ -75,7 +75,9 @@ fn one_database_is_exported_restored_and_erased_while_the_others_stay() {
     assert_eq!(names.find(|name| name.to_string_lossy().starts_with("beam-extract")), None);
 
     // The patch of one database names what has happened to the others.
-    let diverged = site.run(&format!("backup diverged --since {first}"));
+    let of_any = site.run(&format!("backup diverged --since {first}"));
+    fails(&of_any, 1, &["`shop` was dropped after", "--into DIR"]);
+    let diverged = site.run(&format!("backup diverged --since {first} --database default"));
     assert_eq!(succeeds(&diverged).lines().filter(|row| row.starts_with("A <urn:s>")).count(), 1);
     let words = ["`shop` was dropped after", "`shop` was created after", "with --database shop"];
     assert!(words.iter().all(|words| text(&diverged).contains(words)), "{}", text(&diverged));

@@ -91,8 +91,8 @@ fn write_while_cut_off(site: &Site) {
 fn without_history(old: &Site, variables: &[(&'static str, String)]) {
     let patch = old.read(SAVED[0]);
     let fork = patch.split([' ', ',']).find(|word| word.starts_with("1.")).unwrap();
-    let [follow, rest @ ..] = commands::<9>("If the fork is older than the history");
-    let (exports, comparison) = rest.split_at(4);
+    let [follow, rest @ ..] = commands::<8>("If the fork is older than the history");
+    let (exports, comparison) = rest.split_at(3);
 
     let mut past = Site::new(variables);
     past.start_by(&follow.replace("$FORK", fork));
@@ -131,6 +131,7 @@ impl Site {
     fn fence(&mut self) {
         let [node, writer] = commands("2. Fence the old site");
         self.start_by(node);
+        fails(&self.run("backup diverged"), 1, &["is not fenced", "--since"]);
         let mut writer = self.spawn(writer);
         eventually("the old writer exits")
             .sees_blocking(|| writer.exit_status(), Option::is_some)
@@ -141,12 +142,13 @@ impl Site {
             "{}",
             text(&refused)
         );
+        fails(&self.run("query ASK{}"), 4, &["is fenced", "`recent`"]);
     }
 
     fn start_by(&mut self, line: &str) {
         self.node = None;
         self.node = Some(self.spawn(line));
-        self.until("query ASK{?s?p?o}", |output| output.status.success());
+        self.until("query --at recent ASK{?s?p?o}", |output| output.status.success());
     }
 
     fn start_writer(&self, line: &str) -> Process {
@@ -159,10 +161,10 @@ impl Site {
 
     /// The data, the shapes and the settings, with the labels of their blank nodes.
     fn facts(&self) -> BTreeSet<String> {
-        let exports = format!(
-            "beam export; beam export --graph '{SHAPES_GRAPH}'; beam export --graph \
-             urn:beam:config"
-        );
+        let at =
+            if text(&self.run("query ASK{}")).contains("fenced") { "recent" } else { "latest" };
+        let exports =
+            format!("beam export --at {at}; beam export --at {at} --graph urn:beam:config");
         succeeds(&self.shell(&exports)).lines().map(str::to_owned).collect()
     }
 

@@ -84,10 +84,11 @@ fn the_sample_of_a_fence_holds_until_its_backup_is_forgotten() {
     )
     .unwrap();
     site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
-    site.until("query SELECT*{?s?p?o}", |output| output.status.success());
+    site.until("query --at recent SELECT*{?s?p?o}", |output| output.status.success());
 
     let insert = "INSERT DATA { [] <urn:p> 1 }";
     fails(&site.update("", insert), 1, &["is fenced", "/srv/backup"]);
-    succeeds(&site.run("backup forget /srv/backup"));
+    fails(&site.run("backup forget /srv/backup"), 1, &["--lift-fence"]);
+    succeeds(&site.run("backup forget /srv/backup --lift-fence"));
     succeeds(&site.update("", insert));
 }

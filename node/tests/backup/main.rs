@@ -147,6 +147,7 @@ fn whole_life(url: &str, mut variables: Vec<(&'static str, String)>) {
     fails(&standby.update("", "INSERT DATA { [] <urn:p> 9 }"), 1, &["standby"]);
     over_http(&live, url);
     standby.has("1 2 3");
+    says_its_age(&standby);
     let status = standby.status();
     assert!(
         status["standby"]["age_seconds"].is_f64() && status["backups"] == serde_json::json!([]),
@@ -195,6 +196,23 @@ fn whole_life(url: &str, mut variables: Vec<(&'static str, String)>) {
     standby.start(&format!("--restore-from {url}"));
     succeeds(&standby.update("", "INSERT DATA { [] <urn:p> 5 }"));
     standby.has("1 2 4 5");
+}
+
+fn says_its_age(standby: &Site) {
+    let address = free_address().unwrap();
+    let _gateway =
+        Process::spawn(&mut standby.command(&format!("http --listen {address}"))).unwrap();
+    let client = plain_http().no_proxy().build().unwrap();
+    let ask = |parameters: &str| {
+        client.get(format!("http://{address}/sparql?query=ASK%7B%7D{parameters}")).send()
+    };
+    let age = || ask("").ok()?.headers().get("beam-age")?.to_str().ok()?.parse::<f64>().ok();
+    eventually("a read has an age").sees_blocking(age, Option::is_some).unwrap();
+
+    assert_eq!(ask("&max-age=1h").unwrap().status(), 200);
+    let too_old = ask("&max-age=1ms").unwrap();
+    assert_eq!(too_old.status(), 503);
+    assert!(too_old.text().unwrap().contains("may lack the writes"));
 }
 
 /// Writes the value 3, and looks at what the gateway reports.

@@ -78,9 +78,9 @@ fn undo(cluster: &Cluster, done: &Value) {
 /// The data, the shapes and the settings, each fact on a line. An export does not read as a copy
 /// does.
 fn content(cluster: &Cluster, database: &str) -> Vec<String> {
-    let system = format!("SELECT * FROM <{SHAPES_GRAPH}> FROM <urn:beam:config> {{ ?s ?p ?o }}");
+    let system = "SELECT * FROM <urn:beam:config> { ?s ?p ?o }";
     let system =
-        succeeds(&cluster.beam(&["query", &system, "--output", "tsv", "--database", database]));
+        succeeds(&cluster.beam(&["query", system, "--output", "tsv", "--database", database]));
     let data = succeeds(&cluster.beam(&["export", "--database", database]));
     let mut lines = Vec::from_iter(data.lines().chain(system.lines().skip(1)).map(str::to_owned));
     lines.sort();

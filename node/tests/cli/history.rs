@@ -168,7 +168,6 @@ fn a_load_is_one_row_and_is_undone_as_one() {
     let undo = format!("{} --yes --client writer", revert.strip_prefix("beam ").unwrap());
     let undone = run(&undo);
     assert!(succeeds(&undone).ends_with("0 facts inserted, 45 deleted\n"));
-    assert!(text(&undone).contains("followed by 1 other load"), "{undone:?}");
     assert_eq!(values(), "1 1 2 4 5", "what was there before, and what others have written, stays");
     assert!(succeeds(&run(&undo)).contains("nothing to undo"));
     fails(&run("revert load-5-00000000 --yes"), 1, &["no transaction of load-5-00000000"]);
@@ -236,11 +235,7 @@ fn an_export_comes_back_with_its_blank_nodes(home: &Home) {
 fn a_patch_needs_the_history_and_its_last_row(home: &Home) {
     succeeds(&home.run(&["erase", "--yes"]));
     fails(&home.run(&["backup", "diverged", "--since", "1.3"]), 1, &["--follow URL --to 1.3"]);
-    fails(
-        &home.run(&["backup", "diverged", "--since", "77.3"]),
-        1,
-        &["not fenced", "no version 77.3"],
-    );
+    fails(&home.run(&["backup", "diverged", "--since", "77.3"]), 1, &["no version 77.3"]);
 
     std::fs::write(home.path().join("cut.rdfp"), "TX .\nA <urn:cut> <urn:p> <urn:o> .\n").unwrap();
     fails(&home.run(&["patch", "cut.rdfp"]), 1, &["nothing was changed", "cut.rdfp", "incomplete"]);

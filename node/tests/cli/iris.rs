@@ -18,9 +18,10 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
     };
     std::fs::write(home.path().join("a.ttl"), "<ann> <urn:p> 1 .").unwrap();
     std::fs::write(home.path().join("s.ttl"), SHAPES).unwrap();
-    fails(&run("token create early --read x:g"), 0, &["not expanded"]);
+    fails(&run("token create early --read x:g"), 1, &["angle brackets"]);
     let mut server = serve(&home, &[]);
-    fails(&run("load --graph ex:old a.ttl"), 0, &["using <ex:old>", "no known prefix"]);
+    fails(&run("load --graph ex:old a.ttl"), 1, &["no known prefix"]);
+    succeeds(&run("load --graph <ex:old> a.ttl"));
     succeeds(&run("config set prefix.ex http://example.org/"));
 
     succeeds(&run("load --graph ex:people --base ex: a.ttl"));
@@ -49,13 +50,10 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
     fails(&run("index add --predicate exx:name"), 1, &["no known prefix"]);
 
     succeeds(&run("load --graph <ex:people> a.ttl"));
-    fails(
-        &run("export --graph ex:people"),
-        0,
-        &["<http://example.org/people> .", "write '<ex:people>'"],
-    );
+    fails(&run("export --graph ex:people"), 1, &["two graphs", "'<ex:people>'"]);
     prints("export --graph <ex:people>", "<ex:people> .");
     fails(&run("load --replace --graph ex:people a.ttl"), 1, &["two graphs"]);
+    succeeds(&home.run(&["update", "DROP GRAPH <ex:people>"]));
 
     succeeds(&run("load --graph <ex:gone> a.ttl"));
     succeeds(&home.run(&["update", "DROP GRAPH <ex:gone>"]));

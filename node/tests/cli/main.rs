@@ -3,6 +3,7 @@
 
 mod databases;
 mod datacenters;
+mod defaults;
 mod demo;
 mod files;
 mod growing;

@@ -98,8 +98,11 @@ fn an_empty_result_says_where_the_facts_are(cluster: &Cluster) {
     succeeds(&cluster.beam(&["config", "set", "spatial-relations", "true"]));
     assert_eq!(stderr(&relation), "");
 
-    let said = stderr(&["update", "--union-default-graph", "DELETE WHERE { zoo:tom ?p ?o }"]);
+    let delete = "DELETE WHERE { zoo:tom ?p ?o }";
+    let said = stderr(&["update", delete]);
     assert!(said.contains(hint) && said.contains("To delete from a named graph"), "{said}");
+    let under_union = cluster.beam(&["update", "--union-default-graph", delete]);
+    fails(&under_union, 1, &["<http://zoo.example/cats>", "Nothing was changed"]);
     let flee =
         "INSERT { GRAPH zoo:mice { ?b zoo:flees ?a } } WHERE { ?a a schema:Cat ; zoo:chases ?b }";
     assert!(stderr(&["update", flee]).contains(hint));

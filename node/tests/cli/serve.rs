@@ -157,7 +157,7 @@ fn mistakes_leave_nothing_behind_and_a_corrected_file_is_loaded() {
     // An export into the directory that is served is not taken for new data.
     succeeds(&home.run(&["export", "all.nq"]));
     server.stop().unwrap();
-    fails(&home.run(&["serve", "."]), 1, &["all.nq has changed or appeared"]);
+    fails(&home.run(&["serve", "."]), 1, &["all.nq has changed, appeared"]);
     let _server = serve(&home, &[".", "--keep-data"]);
     assert_eq!(objects(&home, &[]), "0 1 2");
 }

@@ -32,7 +32,7 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
     ];
     fails(&load(shapes, &as_shapes), 0, &notes);
     fails(&cluster.beam(&["validate"]), 0, &notes);
-    fails(&cluster.beam(&["export", "all.nq"]), 0, &["shapes are not in this export"]);
+    assert!(succeeds(&cluster.beam(&["export"])).contains("shacl#minCount"));
 
     fails(&load(":x a :C", &[]), 1, &["at least 1"]);
     succeeds(&cluster.beam(&["config", "set", "allow-shacl-warnings", "true"]));

@@ -264,9 +264,9 @@ impl<'t> Trial<'t> {
         let (operations, updated) = loop {
             let operations = self.generator.operations();
             match self.model.updated(&operations.join(" ; ")) {
-                Ok(updated) => break (operations, updated),
+                Ok(updated) if self.accepts_each(&operations) => break (operations, updated),
                 Err(Failure::Refused) => return self.refused_update(&operations.join(" ; ")).await,
-                Err(Failure::TooLarge | Failure::Undetermined) => {}
+                Ok(_) | Err(Failure::TooLarge | Failure::Undetermined) => {}
             }
         };
         self.totals.updates += 1;
@@ -300,6 +300,11 @@ impl<'t> Trial<'t> {
             outcome.with_context(|| format!("{}: {}", candidate.name, together[0]))?;
         }
         Ok(())
+    }
+
+    /// Whether some operations also succeed as updates of their own.
+    fn accepts_each(&self, operations: &[String]) -> bool {
+        operations.iter().try_fold(self.model.clone(), |model, text| model.updated(text)).is_ok()
     }
 
     async fn refused_update(&self, update: &str) -> Result<()> {

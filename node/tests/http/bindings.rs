@@ -60,13 +60,9 @@ fn updates_take_parameters(beam: &Server) {
 
     beam.put("graph=urn:g", "<urn:b> <urn:name> 'Old' .").expect(201);
     let in_union = |request| with(request, "union-default-graph", "true");
-    assert_eq!(
-        in_union(rename("\"New\"")).expect(204).header("beam-notice"),
-        "kept_in_named_graph"
-    );
-    let keyed = in_union(rename("\"New\"")).header("idempotency-key", "k2");
-    let notice = &keyed.header("prefer", "return=representation").expect(200).json()["notice"];
-    assert!(notice["message"].as_str().unwrap().contains("<urn:g> were not deleted"), "{notice}");
+    in_union(rename("\"New\"")).refused(400, "in the graph <urn:g>");
+    in_union(rename("\"New\"")).header("idempotency-key", "k2").refused(400, "<urn:g>");
+    assert!(!beam.query(NAMES).rows().contains("New"));
 
     let everywhere = with(in_union(rename("\"New\"")), "delete-from-all-graphs", "true");
     assert_eq!(everywhere.expect(204).header("beam-notice"), "");
@@ -106,7 +102,7 @@ fn commands_take_flags(home: &Home, beam: &Server) {
         let delete = "DELETE WHERE { ?s ?p ?o }";
         let said = run("update --union-default-graph --bind s=<urn:c>", delete);
         assert!(
-            said.contains("nothing changed") && said.contains("<urn:g> were not deleted"),
+            said.contains("Nothing was changed") && said.contains("in the graph <urn:g>"),
             "{said}"
         );
         let said =

@@ -183,7 +183,8 @@ fn pages_events_and_the_command_agree_and_resume() {
     assert!(text_of(&pages(&beam, &format!("after={first}"))) == rows);
     let all = format!("{snapshot}{rows}");
     assert_eq!(facts_of(&text_of(&pages(&beam, "after=start"))), facts_of(&all));
-    assert_eq!(text_of(&pages(&beam, &format!("after={place}&graph=urn:g&graph=urn:none"))), "");
+    assert_eq!(text_of(&pages(&beam, &format!("after={first}&graph=urn:g&graph=urn:none"))), "");
+    beam.get(&format!("/changes?after={place}&graph=urn:g")).refused(409, "other graphs");
 
     home.run("database create copy").unwrap();
     for way in [String::new(), format!("--url {}", beam.url)] {

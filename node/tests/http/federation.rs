@@ -127,6 +127,20 @@ fn bindings_go_in_batches_and_stay_text() {
     );
 }
 
+#[test]
+fn a_load_names_the_keys_that_it_has_dropped() {
+    let other = OtherStore::with("");
+    let (_home, beam) = allowing(&[&other.url], "");
+    let document = r#"{"@id": "urn:a", "urn:p": 1, "nmae": "Ada"}"#;
+    other.respond_once("200 OK\r\ncontent-type: application/ld+json", document);
+
+    let load = beam.update(&format!("LOAD <{}/a.jsonld>", other.url));
+    let reply = load.header("prefer", "return=representation").expect(200);
+    assert_eq!(reply.header("beam-notice"), "ignored_keys");
+    assert!(reply.text().contains("nmae"));
+    assert_eq!(beam.query(COUNT).rows(), "1");
+}
+
 /// `example1.org` is a second Beam, because it gets nested calls. The other endpoints are the other
 /// store.
 #[test]

@@ -341,7 +341,7 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
     admin.gets("query", ask(), &["false"]);
 
     let delete = "DELETE WHERE { <http://example.org/q2> a ?class }";
-    admin.gets("update", json!({ "update": delete }), &["Nothing changed", "were not deleted"]);
+    admin.fails("update", json!({ "update": delete }), "delete-from-all-graphs");
     admin.gets(
         "update",
         json!({ "update": delete, "delete-from-all-graphs": true }),
@@ -361,7 +361,9 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
         );
         client.gets("query", ask(), &["true"]);
 
-        home.run(&format!("{} --yes", done.split_once("beam ").unwrap().1)).unwrap();
+        let revert = format!("{} --yes", done.split_once("beam ").unwrap().1);
+        assert!(home.run(&revert).is_err(), "the second update has stated the facts again");
+        home.run(&format!("{revert} --force")).unwrap();
         client.gets("query", ask(), &["false"]);
         let version = done.split_whitespace().nth(1).unwrap();
         client.gets(

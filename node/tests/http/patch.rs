@@ -142,7 +142,7 @@ fn a_patch_is_one_write_with_the_rules_of_all_writes() {
 fn rights_and_limits_hold(site: &Site) {
     let reader = site.home.token("reader");
     let confined =
-        site.home.token("confined --role writer --write x:g --body-mib 1 --memory-mib 1");
+        site.home.token("confined --role writer --write <x:g> --body-mib 1 --memory-mib 1");
     let guarded = site.home.gateway("--tokens tokens.json");
     let send = |token: &str, path, body: String| patch(&guarded, path, body).bearer_auth(token);
 

@@ -241,6 +241,7 @@ fn a_claim_that_is_unverified_or_left_out_gives_no_rights_in_silence() {
             json!({ "email": "owner@example.org", "email_verified": "false" }),
             "until it is verified",
         ),
+        (json!({ "email": "owner@example.org" }), "until it is verified"),
         (json!({ "tid": "ours", "groups": ["editors"] }), ""),
         (json!({ "tid": "ours", "groups": ["others"] }), "403"),
         (json!({ "tid": "ours", "_claim_names": overage }), "more than 200 groups"),
@@ -258,4 +259,19 @@ fn a_claim_that_is_unverified_or_left_out_gives_no_rights_in_silence() {
             "{claims}: {found}"
         );
     }
+
+    let trusting = home.gateway("--tokens tokens.json --trust-contacts");
+    let owner = json!({ "iss": "urn:issuer", "aud": "beam", "email": "owner@example.org" });
+    becomes(String::new(), || refusal(&trusting, &jwt(&[&owner])));
+    let denied = refusal(&trusting, &jwt(&[&owner, &json!({ "email_verified": false })]));
+    assert!(denied.contains("until it is verified"), "{denied}");
+}
+
+#[test]
+fn an_audience_that_all_clients_have_needs_the_name_of_one() {
+    let home = home_with_keys();
+    let create = "token create staff --issuer urn:issuer --audience account --jwks keys.json \
+                  --claim /groups=staff";
+    assert!(home.run(create).unwrap_err().contains("--claim /azp=ID"));
+    home.run(&format!("{create} --claim /azp=beam-page")).unwrap();
 }

@@ -205,7 +205,7 @@ fn http_1_0_gets_the_length_of_a_result_and_needs_no_host_for_health() {
     let rows = |limit| {
         let target =
             format!("/sparql?format=csv&query=SELECT+*+%7B?a+?b+?c.?d+?e+?f%7D+LIMIT+{limit}");
-        get(&target, "Host: beam\r\n")
+        get(&target, "Host: localhost\r\n")
     };
     // The second result fits only if the first no longer counts.
     for _ in 0..2 {

@@ -227,10 +227,8 @@ fn statements_are_selected_by_pattern_and_context(ann: &User<'_>) {
         ("update", "DELETE WHERE { ?s ?p ?o }"),
         ("delete-from-all-graphs", "false"),
     ];
-    assert_eq!(
-        ann.request(Method::PUT, &transaction, &keeping).expect(204).header("beam-notice"),
-        "kept_in_named_graph"
-    );
+    fails(ann.request(Method::PUT, &transaction, &keeping), 400, "is rolled back");
+    let transaction = ann.begin();
     let past = ann
         .step(&transaction, "QUERY")
         .header("content-type", "application/x-www-form-urlencoded")

@@ -3,8 +3,7 @@
 
 use crate::cluster::{Cluster, PREFIXES, seed};
 use beam_client::{
-    ClientError, GraphSet, Notice, Position, QueryResult, Scope, Shape, Statement, Term,
-    UpdateReport,
+    ClientError, GraphSet, Position, QueryResult, Scope, Shape, Statement, Term, UpdateReport,
 };
 use beam_engine::testing::generate::Generator;
 use beam_engine::testing::{self, Database, Memory};
@@ -209,7 +208,7 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
 }
 
 #[test]
-fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
+fn a_delete_without_a_graph_is_refused_or_deletes_the_facts_of_named_graphs() {
     const SPREAD: &str = ":a :p 1 . :g { :a :p 1 . :b :p 2 } :h { :b :p 2 }";
     let mut cluster = Cluster::start(2);
     cluster.set_union(true);
@@ -217,7 +216,7 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
     std::thread::sleep(std::time::Duration::from_secs(1));
     let in_all = |update: &str| bound(update, "").delete_from_all_graphs(true);
 
-    // An update, whether it has a notice, and the facts after it with the option.
+    // An update, whether it is refused without the option, and the facts after it with that.
     let cases = [
         ("DELETE DATA { :b :p 2 }", true, ":a :p 1 -, :a :p 1 :g"),
         ("DELETE WHERE { ?s :p 1 }", true, ":b :p 2 :g, :b :p 2 :h"),
@@ -237,13 +236,12 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
         ("WITH :g DELETE { ?s :p ?o } WHERE { ?s :p ?o }", false, ":a :p 1 -, :b :p 2 :h"),
         ("CLEAR DEFAULT ; DELETE DATA { :c :p 2 }", false, ":a :p 1 :g, :b :p 2 :g, :b :p 2 :h"),
     ];
-    for (update, has_notice, after) in cases {
+    for (update, is_refused, after) in cases {
         load(&mut cluster, SPREAD);
-        assert_eq!(
-            run(&cluster, &bound(update, "")).unwrap().notice.is_some(),
-            has_notice,
-            "{update}"
-        );
+        let before = content(&cluster);
+        let refusal = run(&cluster, &bound(update, "")).err().and_then(|error| error.code());
+        assert_eq!(refusal, is_refused.then_some(Code::Invalid), "{update}");
+        assert!(!is_refused || content(&cluster) == before, "{update}");
         load(&mut cluster, SPREAD);
         assert_eq!(run(&cluster, &in_all(update)).unwrap().notice, None, "{update}");
         assert_eq!(content(&cluster), after, "{update}");
@@ -253,13 +251,10 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
 
     load(&mut cluster, SPREAD);
     let delete = "DELETE DATA { :b :p 2 }";
-    let notice = |statement: Statement| run(&cluster, &statement).unwrap().notice;
-    assert_eq!(notice(bound(delete, "").union_default_graph(false)), None);
-    assert_eq!(notice(bound(delete, "").scope(reading(&[]))), None);
-    assert_eq!(
-        notice(bound(delete, "").scope(reading(&["x:h"]))),
-        Some(Notice::KeptInNamedGraph { graph: term_of(":h") })
-    );
+    run(&cluster, &bound(delete, "").union_default_graph(false)).unwrap();
+    run(&cluster, &bound(delete, "").scope(reading(&[]))).unwrap();
+    let refusal = run(&cluster, &bound(delete, "").scope(reading(&["x:h"]))).unwrap_err();
+    assert!(refusal.to_string().contains("in the graph <x:h>"), "{refusal}");
 
     let writes_one = Scope { write: reading(&["x:h"]).read, ..Scope::default() };
     assert_eq!(
@@ -275,7 +270,8 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
     let renaming = "DELETE { ?s :p ?o } INSERT { ?s :q ?o } WHERE { ?s :p ?o }";
     for update in [renaming, &renaming.replace("WHERE {", "WHERE { FILTER(?o >= 0)")] {
         load(&mut cluster, &many);
-        assert!(run(&cluster, &bound(update, "")).unwrap().notice.is_some(), "{update}");
+        let refusal = run(&cluster, &bound(update, "")).unwrap_err();
+        assert_eq!(refusal.code(), Some(Code::Invalid), "{update}");
         run(&cluster, &in_all(update)).unwrap();
         let after = content(&cluster);
         assert_eq!((after.matches(":p").count(), after.matches(":q").count()), (0, 40), "{update}");

@@ -150,7 +150,7 @@ async fn the_union_is_that_of_the_readable_graphs(admin: &Client) {
 async fn writes_keep_their_meaning(admin: &Client) {
     // The objects in the stored default graph, in <x:1>, and in <x:3>.
     for (update, expected) in [
-        ("DELETE WHERE { ?s ?p ?o }", ["", "b c", ""]),
+        ("DELETE WHERE { GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o } }", ["", "b c", ""]),
         ("INSERT { GRAPH <x:3> { ?s ?p ?o } } WHERE { ?s ?p ?o }", ["b", "b c", "b c d"]),
         ("INSERT { ?s ?p ?z } WHERE { ?s ?p ?o . ?o ?p ?z }", ["b c d", "b c", ""]),
         ("MOVE DEFAULT TO <x:3>", ["", "b c", "b"]),
@@ -176,6 +176,7 @@ async fn writes_keep_their_meaning(admin: &Client) {
         }
     }
     for update in [
+        "DELETE WHERE { ?s ?p ?o }",
         "INSERT DATA { GRAPH <urn:x-arq:UnionGraph> { <x:a> <x:b> <x:c> } }",
         "DELETE WHERE { GRAPH <urn:x-arq:UnionGraph> { ?s ?p ?o } }",
         "DROP GRAPH <urn:x-arq:UnionGraph>",

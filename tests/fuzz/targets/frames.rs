@@ -123,6 +123,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiRepairs => call::<beam_wire::message::repairs::ApiRepairs>,
         Kind::ApiSize => call::<beam_wire::message::space::ApiSize>,
         Kind::ApiVitals => call::<beam_wire::message::vitals::ApiVitals>,
+        Kind::ApiAge => call::<beam_wire::message::age::ApiAge>,
         Kind::ApiReady => call::<beam_wire::message::vitals::ApiReady>,
         Kind::NodeConfig => call::<beam_wire::message::config::NodeConfig>,
         Kind::NodeMetrics => call::<metrics::NodeMetrics>,

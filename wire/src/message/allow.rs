@@ -181,6 +181,7 @@ mod tests {
         LogScan        L - -  - - -
         ApiRepairs     - - -  r w a
         ApiReady       - - -  r w a
+        ApiAge         - - -  r w a
         ApiSize        - - -  r w a
         ApiTransactions - - - r w a
         ApiEvaluate    - - -  r w a

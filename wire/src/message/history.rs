@@ -169,7 +169,8 @@ pub struct Revert {
 }
 
 /// What a revert does about conflicts. A later change conflicts if the revert would change another
-/// fact with its subject, predicate and graph.
+/// fact with its subject, predicate and graph. So does a later write that has stated a fact again
+/// which the revert would delete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnConflict {
     /// The revert changes nothing.
@@ -177,7 +178,8 @@ pub enum OnConflict {
     Refuse,
     /// The revert leaves the conflicting values as they are, and undoes the rest.
     Skip,
-    /// The revert undoes everything. Old values then stand beside the later ones.
+    /// The revert undoes everything. Old values then stand beside the later ones, and facts that
+    /// were stated again are deleted.
     Force,
 }
 
@@ -216,10 +218,9 @@ pub struct Reverted {
     pub deleted: u64,
     /// The number of later changes that conflict with it.
     pub conflicts: u64,
-    /// How many of those were committed between the last check of a large revert and its own
-    /// commit. They count as forced.
+    /// How many of those an api node of 0.3.0 has forced, because they came just before its commit.
     pub late_conflicts: u64,
-    /// Some of the conflicting changes, each with the version that made it. Late ones come first.
+    /// Some of the conflicting changes, each with the version that made it.
     pub listed: Vec<(Version, FactChange)>,
 }
 

@@ -229,6 +229,7 @@ kinds! {
     ApiRepairs       = 222, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiVitals        = 218, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiReady         = 219, 5, Api(Admission::Version), [],               Some(Reader);
+    ApiAge           = 226, 5, Api(Admission::Version), [],               Some(Reader);
     ApiSize          = 224, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiTransactions  = 220, 5, Api(Admission::Status),  [],               Some(Reader);
 

@@ -23,6 +23,7 @@ macro_rules! call {
     };
 }
 
+pub mod age;
 pub mod allow;
 pub mod api;
 pub mod backup;

@@ -23,14 +23,14 @@ pub struct UnusableGeometries {
 
 /// A reply with the notice that may follow it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Noticed<R> {
+pub struct Noticed<R, N = UnusableGeometries> {
     /// The reply.
     pub reply: R,
-    /// The notice; none if the request has dropped nothing, or has not asked.
-    pub notice: Option<UnusableGeometries>,
+    /// The notice; none if there is nothing to note, or the request has not asked.
+    pub notice: Option<N>,
 }
 
-impl<R: Serialize + DeserializeOwned> Noticed<R> {
+impl<R: Serialize + DeserializeOwned, N: Serialize + DeserializeOwned> Noticed<R, N> {
     /// Without a notice, these are the bytes of the reply.
     pub fn encode(&self) -> Vec<u8> {
         match &self.notice {
@@ -43,9 +43,45 @@ impl<R: Serialize + DeserializeOwned> Noticed<R> {
     ///
     /// # Errors
     /// If the bytes are malformed.
-    pub fn decode(bytes: &[u8]) -> Result<Noticed<R>, DecodeError> {
+    pub fn decode(bytes: &[u8]) -> Result<Noticed<R, N>, DecodeError> {
         let (reply, rest) = codec::take(bytes)?;
         Ok(Noticed { reply, notice: (!rest.is_empty()).then(|| codec::decode(rest)).transpose()? })
+    }
+}
+
+/// What an update has left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Omissions {
+    /// The values that its spatial functions could not use.
+    pub unusable: Option<UnusableGeometries>,
+    /// Some keys of JSON-LD that LOAD has dropped, because no context defines them.
+    pub ignored_keys: Vec<String>,
+}
+
+impl Omissions {
+    /// Without keys, these are the bytes of a [`Noticed`] reply. The keys follow its notice, whose
+    /// count may then be 0.
+    pub fn encode_after(self, reply: &impl Serialize) -> Vec<u8> {
+        let nothing = || UnusableGeometries { count: 0, example: String::new() };
+        match (self.unusable, &self.ignored_keys[..]) {
+            (None, []) => codec::encode(reply),
+            (Some(unusable), []) => codec::encode(&(reply, unusable)),
+            (unusable, keys) => codec::encode(&(reply, unusable.unwrap_or_else(nothing), keys)),
+        }
+    }
+
+    /// The inverse of [`Omissions::encode_after`].
+    ///
+    /// # Errors
+    /// If the bytes are malformed.
+    pub fn decode<R: DeserializeOwned>(bytes: &[u8]) -> Result<(R, Omissions), DecodeError> {
+        let (reply, rest) = codec::take(bytes)?;
+        if rest.is_empty() {
+            return Ok((reply, Omissions::default()));
+        }
+        let Noticed { reply: unusable, notice: keys } = Noticed::decode(rest)?;
+        let unusable = Some(unusable).filter(|own: &UnusableGeometries| own.count > 0);
+        Ok((reply, Omissions { unusable, ignored_keys: keys.unwrap_or_default() }))
     }
 }
 

@@ -217,6 +217,8 @@ options! {
         /// The leader commits an empty entry first. A node that then reaches the answer has shown
         /// that it takes new entries, also in a cluster without writes.
         2 ignorable appends: bool,
+        /// The reply is a [`Tail`](super::age::Tail), which says if newer data exists elsewhere.
+        3 ignorable notices: bool,
     }
 }
 
@@ -316,6 +318,8 @@ options! {
         15 ignorable notices: bool,
         /// The api node refuses a binding whose variable the text lacks.
         16 ignorable checks_bindings: bool,
+        /// The reply may have [ignored keys](super::notice::Omissions::ignored_keys).
+        17 ignorable reports_keys: bool,
     }
 }
 
@@ -348,8 +352,8 @@ pub struct UpdateReply {
     pub outcome: Outcome,
     /// As in [`CountedOutcome`].
     pub effect: Option<Effect>,
-    /// Under the union, a readable named graph that keeps a triple which the update deletes without
-    /// naming a graph.
+    /// A named graph that keeps a triple which the update deletes without naming a graph. Only api
+    /// nodes of 0.3.0 commit such an update.
     pub kept_in: Option<Term>,
 }
 

@@ -81,7 +81,7 @@ fn has_released_field(kind: Kind, tag: u16) -> bool {
         Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => {
             tag <= 7 || tag == 10 || tag == 12
         }
-        Kind::ApiModify => tag <= 10 || tag == 15,
+        Kind::ApiModify => tag <= 10 || tag == 15 || tag == 17,
         _ => tag != DATABASE_TAG,
     }
 }
@@ -283,6 +283,7 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
         condition,
         bindings: _,
         checks_bindings: _,
+        reports_keys: _,
         deletes_from_all_graphs: _,
         template_graphs: _,
         validates: _,

@@ -61,6 +61,14 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiRepairs => names::<beam_wire::message::repairs::ApiRepairs>(kind),
         Kind::ApiSize => names::<beam_wire::message::space::ApiSize>(kind),
         Kind::ApiVitals => names::<beam_wire::message::vitals::ApiVitals>(kind),
+        Kind::ApiAge => {
+            samples.add("one", beam_wire::message::age::ApiAge);
+            let age = Some(std::time::Duration::from_secs(2));
+            samples.add("standby", beam_wire::message::age::Behind::Standby { age, stopped: None });
+            samples.add("fenced", beam_wire::message::age::Behind::Fenced("why".into()));
+            samples.add("age", age);
+            names::<beam_wire::message::age::ApiAge>(kind)
+        }
         Kind::ApiReady => names::<beam_wire::message::vitals::ApiReady>(kind),
         Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),
         Kind::NodeRevocations => {
@@ -678,6 +686,7 @@ pub fn place() -> Place {
         leader: Some(LeaderId { term: 9, raft_id: 300 }),
         proposed: Some(Proposed { index: LogIndex(299), boot: 1 << 40, sequence: 7 }),
         format: Some(2),
+        graphs: None,
     }
 }
 

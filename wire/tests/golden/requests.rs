@@ -10,7 +10,7 @@ use beam_wire::message::history::{ApiHistory, Subset};
 use beam_wire::message::indexes::ViewAllIndexes;
 use beam_wire::message::loads::ApiHistoryRows;
 use beam_wire::message::log::LogTail;
-use beam_wire::message::notice::{Noticed, UnusableGeometries};
+use beam_wire::message::notice::{Noticed, Omissions, UnusableGeometries};
 use beam_wire::message::query::{Traversal, Wanted};
 use beam_wire::message::request::*;
 use beam_wire::message::scope::Scope;
@@ -77,7 +77,7 @@ pub fn add(samples: &mut Samples) {
     let tail = LogTail { linearizable: true, forwarded: false };
     request(
         samples,
-        TailRequest { tail, options: TailOptions { trusts_clocks: true, appends: false } },
+        TailRequest { tail, options: TailOptions { trusts_clocks: true, ..Default::default() } },
     );
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
     let solving = ViewEvaluate {
@@ -153,6 +153,10 @@ pub fn add(samples: &mut Samples) {
     };
     assert_eq!(Noticed::decode(&noticed.encode()).as_ref(), Ok(&noticed));
     samples.text(type_name::<UnusableGeometries>(), "after-reply", hex(&noticed.encode()));
+    let omissions = Omissions { unusable: None, ignored_keys: vec!["k".into()] };
+    let with_keys = omissions.clone().encode_after(&noticed.reply);
+    assert_eq!(Omissions::decode(&with_keys), Ok((noticed.reply, omissions)));
+    samples.text(type_name::<Omissions>(), "keys-after-reply", hex(&with_keys));
     assert_eq!(UnusableGeometries::in_rows(&notice.clone().into_rows()), Ok(Some(notice.clone())));
     samples.text(type_name::<UnusableGeometries>(), "as-rows", hex(&notice.into_rows()));
     let options = TransactOptions { user: "ann".parse().ok(), ..TransactOptions::default() };

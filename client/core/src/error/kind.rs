@@ -107,7 +107,7 @@ impl ClientError {
                 Code::NoTransaction => ErrorKind::NoTransaction,
                 _ => ErrorKind::RequestRejected,
             },
-            ClientError::TextTooLong(_) => ErrorKind::RequestRejected,
+            ClientError::TextTooLong(_) | ClientError::OtherGraphs => ErrorKind::RequestRejected,
             ClientError::EpochChanged { .. } => ErrorKind::EpochChanged,
             ClientError::NodeTooOld { .. } => ErrorKind::Unsupported,
             ClientError::Unavailable { .. } => ErrorKind::Unavailable,

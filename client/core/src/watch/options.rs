@@ -1,9 +1,10 @@
 //! Where a change stream begins, and which changes it has.
 
-use beam_wire::Version;
 use beam_wire::message::log::Place;
 use beam_wire::message::scope::GraphSet;
+use beam_wire::settings::{SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::time::When;
+use beam_wire::{Term, TermId, Version};
 use std::str::FromStr;
 
 /// Where a [`ChangeStream`](super::ChangeStream) begins. It parses from `start`, the text of a
@@ -76,5 +77,20 @@ impl FeedOptions {
     pub fn report_at(mut self, version: Version) -> FeedOptions {
         self.reports_at = Some(version);
         self
+    }
+
+    /// The same for all options that choose the same graphs: see [`Place::graphs`].
+    pub(super) fn hash_of_graphs(&self) -> u64 {
+        let is_chosen =
+            |name: &&str| !self.only_data || ![SETTINGS_GRAPH, SHAPES_GRAPH].contains(name);
+        let names = match &self.graphs {
+            None if self.only_data => vec!["data"],
+            None => vec!["all"],
+            Some(GraphSet { default, named }) => {
+                let named = named.iter().map(String::as_str).filter(is_chosen);
+                named.chain(default.then_some("default")).collect()
+            }
+        };
+        TermId::of(&Term::Iri(format!("urn:beam:graphs {}", names.join(" ")))).point().0
     }
 }

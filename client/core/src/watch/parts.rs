@@ -61,6 +61,9 @@ pub struct ChangeStream {
     /// All changes up to this entry were returned, unless a snapshot is due. The log must have it
     /// for the stream to continue.
     after: Place,
+    /// What each of its places says of its graphs. A stream that continues one without that hash
+    /// cannot vouch for them.
+    graphs: Option<u64>,
     /// The kind of the next change set.
     kind: ChangeSetKind,
     /// Some parts of the next change set were returned.
@@ -168,19 +171,23 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::EpochChanged`] if a recovery has lost the place, or it is of another log;
-    /// otherwise as [`Client::named_version`]. Api nodes of a release without [`After::Start`] or
-    /// one of the options fail at [`ChangeStream::next`].
+    /// [`ClientError::OtherGraphs`] if it is of a stream with other graphs; otherwise as
+    /// [`Client::named_version`]. Api nodes of a release without [`After::Start`] or one of the
+    /// options fail at [`ChangeStream::next`].
     pub async fn changes(
         &self,
         after: After,
         options: FeedOptions,
     ) -> Result<ChangeStream, ClientError> {
-        let place = match after {
-            After::Start => self.version_of(Position::Latest).await?,
-            After::Version(when) => self.version_of(self.position_of(when).await?).await?,
-            After::Place(place) => place,
+        let own = Some(options.hash_of_graphs());
+        let (place, graphs) = match after {
+            After::Start => (self.version_of(Position::Latest).await?, own),
+            After::Version(when) => (self.version_of(self.position_of(when).await?).await?, own),
+            After::Place(place) => (place, place.graphs),
         };
-        let mut stream = ChangeStream::new(self.clone(), self.prove_place(place).await?, options);
+        let place = Place { graphs, ..self.prove_place(place).await? };
+        let mut stream = ChangeStream::new(self.clone(), place, options);
+        stream.check_graphs()?;
         if after == After::Start {
             stream.kind = ChangeSetKind::Snapshot;
         }
@@ -195,6 +202,7 @@ impl ChangeStream {
             client,
             options,
             after,
+            graphs: after.graphs,
             kind,
             is_partial: false,
             open: None,
@@ -238,7 +246,7 @@ impl ChangeStream {
     /// The place up to which all changes were returned. None until the snapshot of [`After::Start`]
     /// is complete.
     pub fn place(&self) -> Option<Place> {
-        (self.kind != ChangeSetKind::Snapshot).then_some(self.after)
+        (self.kind != ChangeSetKind::Snapshot).then_some(self.after())
     }
 
     /// The place that a change set will end with, for a caller that must name it before the last
@@ -249,14 +257,25 @@ impl ChangeStream {
     pub fn place_after(&self, version: Version) -> BoxFuture<'static, Result<Place, ClientError>> {
         let client = self.client.clone();
         let place = Place { version, leader: None, ..self.after };
-        Box::pin(async move { client.prove_place(place).await })
+        let graphs = self.graphs;
+        Box::pin(async move { Ok(Place { graphs, ..client.prove_place(place).await? }) })
     }
 
     pub(super) fn after(&self) -> Place {
-        self.after
+        Place { graphs: self.graphs, ..self.after }
+    }
+
+    fn check_graphs(&self) -> Result<(), ClientError> {
+        match self.graphs {
+            Some(graphs) if graphs != self.options.hash_of_graphs() => {
+                Err(ClientError::OtherGraphs)
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn reopen(&mut self) -> Result<(), ClientError> {
+        self.check_graphs()?;
         if let Some(reconnect) = &self.reconnect {
             self.client.env().sleep_until(reconnect.until).await;
         }
@@ -294,7 +313,7 @@ impl ChangeStream {
             return self.reached();
         };
 
-        let end = last.then_some(place);
+        let end = last.then_some(Place { graphs: self.graphs, ..place });
         let part =
             ChangePart { version, kind: self.kind, is_first: !self.is_partial, changes, end };
         self.is_partial = !last;

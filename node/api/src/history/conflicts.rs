@@ -3,7 +3,8 @@
 //! The facts with one subject, predicate and graph are the values of one [`Property`]. If Ann's age
 //! was changed from 41 to 42, and later to 43, undoing the first change would give her two ages. So
 //! a later change conflicts if the revert changes another value of its property. A later change of
-//! the very same fact has done a part of the revert's work, and is no conflict.
+//! the very same fact has done a part of the revert's work, and is no conflict. A write that has
+//! [restated](super::restated) a fact is one, although it has changed nothing.
 //!
 //! This is a join of two differences by subject. It reads the later changes in pages, and asks for
 //! the earlier ones of each page's subjects. If the revert is small, only the later changes of its
@@ -23,7 +24,7 @@ use std::collections::VecDeque;
 /// A subject, a predicate and a graph.
 pub(super) type Property = [TermId; 3];
 
-/// The properties that one revert can skip. They take 100 MB.
+/// The values that one revert can skip. They take up to 250 MB.
 const SKIPPED_MAX: usize = 1 << 20;
 
 fn property(fact: &Fact) -> Property {
@@ -36,32 +37,61 @@ pub(super) struct Conflicts {
     pub count: u64,
     /// The first few.
     pub listed: Vec<Changed>,
-    /// The properties of the conflicts, if these are to be skipped.
-    pub skipped: Option<HashSet<Property>>,
+    /// What stays as it is, if conflicts are to be skipped.
+    pub skipped: Option<Skipped>,
+}
+
+#[derive(Default)]
+pub(super) struct Skipped {
+    /// The properties that were changed again.
+    changed: HashSet<Property>,
+    /// The facts that were stated again.
+    restated: HashSet<Fact>,
+    /// The properties of those facts get no old value back.
+    of_restated: HashSet<Property>,
 }
 
 impl Conflicts {
-    /// Whether a fact is to stay as it is.
-    pub fn skips(&self, fact: &Fact) -> bool {
-        self.skipped.as_ref().is_some_and(|skipped| skipped.contains(&property(fact)))
+    /// Whether a change is not to be undone.
+    pub fn skips(&self, Changed { fact, inserted, .. }: &Changed) -> bool {
+        let Some(Skipped { changed, restated, of_restated }) = &self.skipped else { return false };
+        changed.contains(&property(fact))
+            || if *inserted {
+                restated.contains(fact)
+            } else {
+                of_restated.contains(&property(fact))
+            }
     }
 
     pub fn skipped_count(&self) -> usize {
-        self.skipped.as_ref().map_or(0, HashSet::len)
+        self.skipped.as_ref().map_or(0, |skipped| skipped.changed.len() + skipped.restated.len())
     }
 
     fn add(&mut self, change: Changed) -> Result<(), CallError> {
+        if let Some(skipped) = &mut self.skipped {
+            skipped.changed.insert(property(&change.fact));
+        }
+        self.list(change)
+    }
+
+    pub fn add_restated(&mut self, change: Changed) -> Result<(), CallError> {
+        if let Some(skipped) = &mut self.skipped {
+            skipped.restated.insert(change.fact);
+            skipped.of_restated.insert(property(&change.fact));
+        }
+        self.list(change)
+    }
+
+    fn list(&mut self, change: Changed) -> Result<(), CallError> {
         self.count += 1;
         if self.listed.len() < CONFLICTS_LISTED_MAX {
             self.listed.push(change);
         }
-        let Some(skipped) = &mut self.skipped else { return Ok(()) };
-        skipped.insert(property(&change.fact));
-        if skipped.len() <= SKIPPED_MAX {
+        if self.skipped_count() <= SKIPPED_MAX {
             return Ok(());
         }
         let message = format!(
-            "more than {SKIPPED_MAX} values were changed again, which are too many to skip: \
+            "more than {SKIPPED_MAX} values were written again, which are too many to skip: \
              revert one graph at a time, or the later transactions, too"
         );
         Err(CallError::never(Code::TooLarge, message))

@@ -16,12 +16,13 @@ use async_fn_stream::try_fn_stream;
 use beam_engine::Change;
 use beam_fanout::snapshot::Batch;
 use beam_shacl::Write;
-use beam_wire::command::PartBuilder;
+use beam_wire::command::{PartBuilder, READS_MAX};
 use beam_wire::message::view::{Changed, Span};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Fact, LogIndex, TermId, TransactionId};
 use futures::stream::{BoxStream, TryStreamExt};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
 
@@ -29,11 +30,13 @@ use tokio::sync::mpsc;
 const BATCHES_QUEUED: usize = 2;
 
 /// The number of facts that a revert inserts, and of those that it deletes.
-#[derive(Clone, Copy, Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub(super) struct Counts {
     pub inserted: u64,
     pub deleted: u64,
     pub changes_shapes: bool,
+    /// The predicates of those facts, until they are more than a read set has room for.
+    pub predicates: BTreeSet<TermId>,
 }
 
 /// See the top of this file.
@@ -137,6 +140,9 @@ impl Inverse<'_> {
             counts.deleted += deleted;
             counts.inserted += page.len() as u64 - deleted;
             counts.changes_shapes |= page.iter().any(|change| change.fact.graph == RESERVED.shapes);
+            if counts.predicates.len() <= READS_MAX {
+                counts.predicates.extend(page.iter().map(|change| change.fact.predicate));
+            }
             if let Some(to) = &to {
                 let _ = to.send(page).await;
             }
@@ -154,7 +160,7 @@ impl Inverse<'_> {
             while let Some(page) = pages.try_next().await? {
                 let mut remaining = Vec::with_capacity(page.len());
                 for change in page {
-                    if !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
+                    if !self.conflicts.skips(&change) && !later.has(&change.fact).await? {
                         remaining.push(change);
                     }
                 }

@@ -142,6 +142,10 @@ impl Chosen {
         Ok(Chosen { of_load: Some(entries.into_iter().collect()) })
     }
 
+    pub fn is_all(&self) -> bool {
+        self.of_load.is_none()
+    }
+
     pub fn contains(&self, index: LogIndex) -> bool {
         self.of_load.as_ref().is_none_or(|entries| entries.contains(&index))
     }

@@ -2,18 +2,19 @@
 //!
 //! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts,
 //! and [`difference`] what two versions differ in. [`revert`] commits the [`inverse`] of what is to
-//! be [`undone`], unless it has [`conflicts`] with later work. [`loads`] finds the transactions of
-//! a load, and [`rows`] lists each load as one row.
+//! be [`undone`], unless it has [`conflicts`] with later work, or that has [`restated`] its facts.
+//! [`loads`] finds the transactions of a load, and [`rows`] lists each load as one row.
 //!
 //! Views know what has changed, and the time to a second. Only the log has writers and
-//! milliseconds. So everything works without the log nodes, or after a truncation, and is then less
-//! exact.
+//! milliseconds. So lists and differences work without the log nodes, or after a truncation, and
+//! are then less exact.
 
 mod conflicts;
 mod difference;
 mod inverse;
 mod list;
 mod loads;
+mod restated;
 mod revert;
 mod rows;
 mod times;

@@ -4,28 +4,24 @@
 //! 2. It appends the [inverse](super::inverse) of the difference in parts.
 //! 3. It looks for conflicts with what was committed meanwhile, and commits.
 //!
-//! A small revert has read the subjects and predicates that it changes, so a write between the last
-//! two steps makes it begin again. A read set holds no more than [`Size::ReadPaths`] of those, and
-//! a wider one would conflict with every write of a busy cluster. So a large revert commits without
-//! reads, and afterwards reports the conflicts of those few milliseconds.
+//! The read set covers the time between that last look and the commit. It has the subjects and
+//! predicates that a small revert changes, and only the predicates of a large one. After a conflict
+//! there, only the last step is repeated, and the pipeline lets it go before steady writers.
 
 use super::Past;
 use super::conflicts::{Conflicts, subjects};
 use super::inverse::{Counts, Inverse};
 use super::undone::Undone;
-use crate::write::{AwaitVerdict, Order, Parts, Plan, Replan, Route, Sender};
+use crate::write::{AwaitVerdict, Order, Origin, Parts, Plan, Recheck, Replan, Route, Sender};
 use beam_wire::command::{AccessPath, Builder};
 use beam_wire::env::Size;
-use beam_wire::message::history::{
-    ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted,
-};
+use beam_wire::message::history::{ApiRevert, OnConflict, RevertReply, Reverted};
 use beam_wire::message::request::RevertRequest;
 use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -125,26 +121,31 @@ impl Route for RevertRoute<'_> {
             }
             let collected = parts.finish().await?;
 
-            self.checked = reverting.now().await?;
-            let skipped = self.conflicts.skipped_count();
-            let meanwhile = reverting.later(planned.index, self.checked);
-            reverting
-                .past
-                .find_conflicts(&reverting.undone, meanwhile, &mut self.conflicts)
-                .await?;
-            if reverting.is_refused(&self.conflicts) {
-                return Ok(Plan::Nothing(self.checked));
-            }
-            // The parts have values that are now to be skipped.
-            if self.conflicts.skipped_count() != skipped {
-                return Ok(Plan::Outdated);
-            }
-
-            let Version { epoch, index } = self.checked;
-            let reads = reverting.reads(&self.conflicts);
+            self.checked = planned;
+            let Version { epoch, index } = planned;
             collected
-                .into_write(Vec::new(), |facts| facts.build(epoch, id, index, reads))
+                .into_write(Vec::new(), |facts| facts.build(epoch, id, index, Vec::new()))
                 .map(Plan::Write)
+        })
+    }
+
+    fn recheck(&mut self) -> Option<&mut dyn Recheck> {
+        Some(self)
+    }
+}
+
+impl Recheck for RevertRoute<'_> {
+    fn up_to(&mut self, at: Version) -> BoxFuture<'_, Result<Option<Vec<u64>>, CallError>> {
+        Box::pin(async move {
+            let RevertRoute { reverting, checked, .. } = *self;
+            let skipped = self.conflicts.skipped_count();
+            reverting.find_conflicts([checked.index; 2], at, &mut self.conflicts).await?;
+            self.checked = checked.max(at);
+
+            // The parts may have values that are now to be skipped.
+            let holds =
+                !reverting.is_refused(&self.conflicts) && self.conflicts.skipped_count() == skipped;
+            Ok(holds.then(|| reverting.reads(&self.counts, &self.conflicts)))
         })
     }
 }
@@ -160,7 +161,7 @@ impl Reverting<'_> {
         if would_commit && (counts.changes_shapes || writes.has_shapes(now, self.deadline).await?) {
             Box::pin(writes.check_conforms(&inverse.as_write().await?, now, self.deadline)).await?;
         }
-        self.report(now, counts, conflicts).await
+        self.report(now, &counts, conflicts).await
     }
 
     async fn commit(&self, id: TransactionId, sender: &Sender) -> Result<Reverted, CallError> {
@@ -181,17 +182,17 @@ impl Reverting<'_> {
 
         let version = written.version;
         if written.plans == 0 {
-            return self.report(version, Counts::default(), route.conflicts).await;
+            return self.report(version, &Counts::default(), route.conflicts).await;
         }
-        self.report_commit(route.checked, version, route.counts, route.conflicts).await.map_err(
-            |error| {
-                let message = format!(
-                    "the revert is committed at version {version}, but its report has failed: \
-                     {error}"
-                );
-                CallError::never(Code::OutcomeUnknown, message)
-            },
-        )
+        // At an earlier version, the terms need not wait until the views have applied the revert.
+        let before = Version { index: LogIndex(version.index.0 - 1), ..version };
+        let reverted = self.report(before, &route.counts, route.conflicts).await.map_err(|error| {
+            let message = format!(
+                "the revert is committed at version {version}, but its report has failed: {error}"
+            );
+            CallError::never(Code::OutcomeUnknown, message)
+        })?;
+        Ok(Reverted { version: Some(version), ..reverted })
     }
 
     /// The latest version, and the conflicts up to it.
@@ -199,14 +200,27 @@ impl Reverting<'_> {
         let now = self.now().await?;
         let skipped = (self.on_conflict == OnConflict::Skip).then(Default::default);
         let mut conflicts = Conflicts { skipped, ..Conflicts::default() };
-        self.past
-            .find_conflicts(
-                &self.undone,
-                self.later(self.undone.span.at.index, now),
-                &mut conflicts,
-            )
-            .await?;
+        let after = [self.undone.span.at.index, self.undone.end_of_own_entries()];
+        self.find_conflicts(after, now, &mut conflicts).await?;
         Ok((now, conflicts))
+    }
+
+    /// Adds the conflicts up to a version: changes after one index, and facts that were stated
+    /// again after another. A forced revert does not read the log for those.
+    async fn find_conflicts(
+        &self,
+        [changed_after, stated_after]: [LogIndex; 2],
+        at: Version,
+        found: &mut Conflicts,
+    ) -> Result<(), CallError> {
+        self.past.find_conflicts(&self.undone, self.later(changed_after, at), found).await?;
+        if self.on_conflict == OnConflict::Force {
+            return Ok(());
+        }
+        let later = self.later(stated_after, at);
+        let finding = self.past.find_restated(&self.undone, &later, found);
+        let timed_out = |_| Err(CallError::never(Code::Deadline, "the revert has timed out"));
+        self.past.env.timeout_at(self.deadline, Box::pin(finding)).await.unwrap_or_else(timed_out)
     }
 
     async fn now(&self) -> Result<Version, CallError> {
@@ -231,14 +245,20 @@ impl Reverting<'_> {
         Span { after, at, subjects, ..self.undone.span.clone() }
     }
 
-    /// The read set: empty for a large revert, and for one that is forced.
-    fn reads(&self, conflicts: &Conflicts) -> Vec<u64> {
-        let changes = self.small.iter().flatten().filter(|_| self.on_conflict != OnConflict::Force);
-        let facts = changes.map(|change| change.fact).filter(|fact| !conflicts.skips(fact));
-        let reads: BTreeSet<u64> = facts
-            .map(|fact| AccessPath::SubjectPredicate(fact.subject, fact.predicate).hash())
-            .collect();
-        reads.into_iter().collect()
+    /// The read set, which a conflicting write hits unless the revert is forced.
+    fn reads(&self, counts: &Counts, conflicts: &Conflicts) -> Vec<u64> {
+        let paths = match &self.small {
+            _ if self.on_conflict == OnConflict::Force => Vec::new(),
+            Some(changes) => changes
+                .iter()
+                .filter(|change| !conflicts.skips(change))
+                .map(|Changed { fact, .. }| {
+                    AccessPath::SubjectPredicate(fact.subject, fact.predicate)
+                })
+                .collect(),
+            None => counts.predicates.iter().copied().map(AccessPath::Predicate).collect(),
+        };
+        paths.iter().map(AccessPath::hash).chain([Origin::revert().as_read()]).collect()
     }
 
     /// What is left to undo at the version `now`.
@@ -247,32 +267,10 @@ impl Reverting<'_> {
         Inverse { past: self.past, undone: &self.undone, later, conflicts, progress: self.progress }
     }
 
-    /// The report of a revert that was checked at one version, and committed at another.
-    async fn report_commit(
-        &self,
-        checked: Version,
-        version: Version,
-        counts: Counts,
-        mut conflicts: Conflicts,
-    ) -> Result<Reverted, CallError> {
-        let mut late = Conflicts::default();
-        let before = Version { index: LogIndex(version.index.0 - 1), ..version };
-        self.past
-            .find_conflicts(&self.undone, self.later(checked.index, before), &mut late)
-            .await?;
-        late.listed.append(&mut conflicts.listed);
-        late.listed.truncate(CONFLICTS_LISTED_MAX);
-        let all =
-            Conflicts { count: conflicts.count + late.count, listed: late.listed, skipped: None };
-        // At an earlier version, the terms need not wait until the views have applied the revert.
-        let reverted = self.report(before, counts, all).await?;
-        Ok(Reverted { version: Some(version), late_conflicts: late.count, ..reverted })
-    }
-
     async fn report(
         &self,
         at: Version,
-        counts: Counts,
+        counts: &Counts,
         conflicts: Conflicts,
     ) -> Result<Reverted, CallError> {
         let listed = self.past.with_terms(at, stream::iter([Ok(conflicts.listed)]).boxed());
@@ -283,7 +281,7 @@ impl Reverting<'_> {
             room = left.unwrap_or(room);
             std::future::ready(left.is_some())
         });
-        let Counts { inserted, deleted, .. } = counts;
+        let Counts { inserted, deleted, .. } = *counts;
         let listed = fitting.try_collect().await?;
         Ok(Reverted {
             version: None,

@@ -6,6 +6,8 @@
 
 use super::Past;
 use super::loads::Receipts;
+use beam_wire::internal::SubsetInternals;
+use beam_wire::load::LoadReceipt;
 use beam_wire::message::history::{HISTORY_MAX, Subset};
 use beam_wire::message::loads::{
     ApiHistoryRows, HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord,
@@ -31,6 +33,7 @@ struct Listing<'a> {
     /// The facts, and the entries that are still to be walked.
     span: Span,
     is_filtered: bool,
+    is_of_one_graph: bool,
     receipts: Receipts<'a>,
     /// The loads that have a row, here or on an earlier page.
     listed: BTreeSet<LoadId>,
@@ -65,6 +68,7 @@ impl Past {
             receipts: Receipts::new(self, span.after, span.at, deadline),
             span,
             is_filtered: request.history.subset != Subset::default(),
+            is_of_one_graph: request.history.subset.only_graph().is_some(),
             listed: request.listed.iter().copied().collect(),
             runs: BTreeMap::new(),
             counted_facts: 0,
@@ -168,22 +172,25 @@ impl Listing<'_> {
         let is_exact = is_cheap || self.is_filtered;
 
         let mut sum = EntryEffect { inserted: sent, deleted: 0, ..newest };
+        let mut effects = vec![newest];
         if entries.len() == 1 {
             sum = newest;
         } else if is_exact {
             self.counted_facts = self.counted_facts.saturating_add(sent);
-            let effects = self.effects_of(&entries).await?;
+            effects = self.effects_of(&entries).await?;
             sum.inserted = effects.iter().map(|effect| effect.inserted).sum();
             sum.deleted = effects.iter().map(|effect| effect.deleted).sum();
-            // A reader of one graph does not learn the files of the others.
             if self.is_filtered {
                 entries = effects.iter().rev().map(|effect| effect.index).collect();
             }
         }
 
         let mut seen = BTreeSet::new();
-        let files =
-            entries.iter().flat_map(|index| self.receipts.of(*index)).map(|receipt| &receipt.file);
+        let receipts = match self.is_of_one_graph {
+            true => Vec::from_iter(effects.iter().rev().flat_map(|effect| self.causes_of(effect))),
+            false => Vec::from_iter(entries.iter().flat_map(|index| self.receipts.of(*index))),
+        };
+        let files = receipts.iter().map(|receipt| &receipt.file);
         let files = Vec::from_iter(files.filter(|file| seen.insert(*file)));
         let record = LoadRecord {
             id: load,
@@ -197,6 +204,16 @@ impl Listing<'_> {
             is_exact,
         };
         Ok((sum, Some(record)))
+    }
+
+    /// The receipts of an entry, if each of its files has certainly added to an effect. A reader of
+    /// one graph must not learn the files of the others.
+    fn causes_of(&self, effect: &EntryEffect) -> &[LoadReceipt] {
+        let receipts = self.receipts.of(effect.index);
+        let mut sent = receipts.iter().map(|receipt| receipt.facts);
+        let has_all = sent.try_fold(0, u64::checked_add) == Some(effect.inserted)
+            && receipts.iter().all(|receipt| receipt.facts > 0);
+        if receipts.len() == 1 || has_all { receipts } else { &[] }
     }
 
     /// The effects of some ascending entries, newest first.

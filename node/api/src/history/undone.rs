@@ -19,7 +19,7 @@ use beam_wire::message::history::Revert;
 use beam_wire::message::loads::LoadId;
 use beam_wire::message::view::{Changed, GraphChoice, Span};
 use beam_wire::settings::{PREFIX, RESERVED};
-use beam_wire::{CallError, Term, TermId};
+use beam_wire::{CallError, LogIndex, Term, TermId};
 use foldhash::HashSet;
 use futures::{StreamExt, TryStreamExt};
 use tokio::time::Instant;
@@ -78,6 +78,34 @@ impl Undone {
     pub fn changes_in<'a>(&'a self, past: &'a Past, span: Span) -> ChangePages<'a> {
         let pages = past.sources.fanout.difference(span, None, IDLE_MAX);
         pages.map_ok(|page| page.into_iter().filter(|change| self.covers(change)).collect()).boxed()
+    }
+
+    /// Whether the entry at an index is one of those to undo.
+    pub fn contains(&self, index: LogIndex) -> bool {
+        index <= self.span.at.index && self.chosen.contains(index)
+    }
+
+    /// Whether undoing it may delete a fact.
+    pub async fn has_inserts(&self, past: &Past) -> Result<bool, CallError> {
+        let mut pages = past.sources.fanout.difference(self.span.clone(), Some(true), IDLE_MAX);
+        while let Some(page) = pages.try_next().await? {
+            if page.iter().any(|change| self.covers(change)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The entry after which other writers may have come.
+    pub fn end_of_own_entries(&self) -> LogIndex {
+        if self.chosen.is_all() {
+            return self.span.at.index;
+        }
+        let mut end = self.span.after;
+        while self.contains(end.next()) {
+            end = end.next();
+        }
+        end
     }
 
     fn covers(&self, Changed { fact, by, .. }: &Changed) -> bool {

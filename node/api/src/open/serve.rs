@@ -39,7 +39,8 @@ pub(crate) async fn step(
     let stepping = transaction.step(input, options, sender, &served.origin);
     let reply = stepping.await.map_err(|error| transaction.database.with_name(error))?;
     drop(transaction);
-    call.reply_encoded(&reply.encode()).await
+    let (reply, omissions) = reply;
+    call.reply_encoded(&omissions.encode_after(&reply)).await
 }
 
 pub(crate) async fn keep_alive(

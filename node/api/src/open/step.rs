@@ -7,20 +7,20 @@
 //! Small steps are also kept as they came, so that a commit can plan them again after a conflict.
 
 use super::Transaction;
-use crate::update::{Planner, SearchAt, Searched, refusal};
+use crate::update::{Planner, omissions, refusal};
 use crate::write::{Collected, Parts, Sender};
 use beam_engine::UnusableValues;
-use beam_engine::{ChangesSoFar, Draft, DraftInput, Held, Memory, edit_reads};
+use beam_engine::{Draft, DraftInput, Held, Memory, edit_reads};
 use beam_fanout::exposure::Origin;
 use beam_fanout::lookup::Lookups;
 use beam_wire::command::JOINED_BYTES_MAX;
 use beam_wire::fact::GraphPattern;
-use beam_wire::message::notice::{Noticed, UnusableGeometries};
+use beam_wire::message::notice::Omissions;
 use beam_wire::message::open::{ApiStep, Edit, StepReply, not_open};
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::quic::Handle;
 use beam_wire::shacl::Violation;
-use beam_wire::{CallError, Code, Position, Term, Version, codec};
+use beam_wire::{CallError, Code, Position, Version, codec};
 use futures::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -49,10 +49,8 @@ pub(super) struct Progress {
     pub kept: ReplayLog,
     /// A step was a SPARQL update, which may make other terms when it is planned again.
     pub has_updates: bool,
-    /// A named graph that keeps facts which the last update seems to delete.
-    kept_in: Option<Term>,
-    /// The values that the last update could not use.
-    unusable: Option<UnusableGeometries>,
+    /// What the last update has left out.
+    omissions: Omissions,
 }
 
 /// The changes that have left for the log.
@@ -108,7 +106,7 @@ impl Transaction {
         options: UpdateOptions,
         mut sender: Sender,
         origin: &Origin,
-    ) -> Result<Noticed<StepReply>, CallError> {
+    ) -> Result<(StepReply, Omissions), CallError> {
         let mut slot = self.progress.lock().await;
         let mut progress = slot.take().ok_or_else(not_open)?;
         if let Some(earlier) = &progress.writer {
@@ -130,10 +128,10 @@ impl Transaction {
         if writer.options.validates {
             Box::pin(self.validate(&mut progress, &writer, origin)).await?;
         }
-        let (kept_in, notice) = (progress.kept_in.take(), progress.unusable.take());
+        let omissions = std::mem::take(&mut progress.omissions);
         self.memory_bytes.store(progress.draft.bytes(), Relaxed);
         *slot = Some(progress);
-        Ok(Noticed { reply: StepReply { kept_in }, notice })
+        Ok((StepReply { kept_in: None }, omissions))
     }
 
     /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those
@@ -239,30 +237,17 @@ impl Transaction {
                 self.planner(at, writer, origin).await?;
             exposure.set_evaluating(true);
             let unusable = request.options.notices.then(UnusableValues::default);
-            (limits.resources.web, limits.resources.unusable) = (web, unusable.clone());
+            (limits.resources.web, limits.resources.unusable) = (web.clone(), unusable.clone());
             let source = Lookups { exposure: Some(exposure), ..source };
             let limits = choices.apply(settings, limits);
-            let rights = &limits.rights.clone();
             let draft = std::mem::take(&mut progress.draft);
             let views = &updates.in_view(request, exposure, &source);
             let step = DraftInput::Update(&update, Some(views));
             progress.draft =
                 draft.step(step, &source, limits, &updates.env).await.map_err(refusal)?;
 
-            progress.unusable = unusable.as_ref().and_then(UnusableValues::notice);
-
-            let is_union = request
-                .options
-                .union_default_graph
-                .or(choices.need_settings().then_some(settings.is_union));
-            progress.kept_in = None;
-            if updates.may_have_notice(&update, &request.options, is_union, at, deadline).await {
-                let changes = ChangesSoFar::Open(&progress.draft);
-                let searched =
-                    Searched { update: &update, options: &request.options, changes, rights };
-                let search_at = progress.read.map_or(SearchAt::Latest, SearchAt::Version);
-                progress.kept_in = updates.graph_that_keeps(searched, search_at, deadline).await;
-            }
+            let unusable = unusable.as_ref().and_then(UnusableValues::notice);
+            progress.omissions = omissions(unusable, web.as_ref(), &request.options);
             Ok(())
         };
         updates.contained(exposure, planning.boxed()).await

@@ -5,6 +5,7 @@ use crate::status::without_counts;
 use crate::write::Sender;
 use beam_wire::CallError;
 use beam_wire::internal::HandleInternals;
+use beam_wire::message::age::ApiAge;
 use beam_wire::message::api::{ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::contain::{
     ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects,
@@ -122,6 +123,10 @@ pub(super) async fn vitals(served: &Served<'_>, _: &mut Handle<ApiVitals>) -> Re
 
 pub(super) async fn ready(served: &Served<'_>, call: &mut Handle<ApiReady>) -> Reply<ApiReady> {
     crate::ready::check(&served.api.databases.default, &call.request, served.deadline).await
+}
+
+pub(super) async fn age(served: &Served<'_>, _: &mut Handle<ApiAge>) -> Reply<ApiAge> {
+    served.api.databases.default.queries.versions.age(served.deadline).await
 }
 
 pub(super) async fn backups(

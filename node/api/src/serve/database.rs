@@ -92,7 +92,8 @@ pub(super) async fn modify(
 ) -> Result<(), CallError> {
     let sender = Sender::of_update(&call.peer.identity, &call.request.options);
     let outcome = database.updates.update(&call.request, &sender, served.origin.clone()).await?;
-    call.reply_encoded(&outcome.encode()).await
+    let (reply, omissions) = outcome;
+    call.reply_encoded(&omissions.encode_after(&reply)).await
 }
 
 pub(super) async fn transact(
@@ -110,7 +111,7 @@ pub(super) async fn add_prefixes(
     // The text is this node's own, so it may write the settings for any writer.
     let request = adding_prefixes(&call.request);
     let sender = Sender::of_own_text(&call.peer.identity);
-    Ok(database.updates.update(&request, &sender, served.origin.clone()).await?.reply.into())
+    Ok(database.updates.update(&request, &sender, served.origin.clone()).await?.0.into())
 }
 
 pub(super) async fn committed(

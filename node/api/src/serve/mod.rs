@@ -11,6 +11,7 @@ use crate::ApiRole;
 use beam_fanout::exposure::Origin;
 use beam_wire::env::Control;
 use beam_wire::message::Kind;
+use beam_wire::message::age::ApiAge;
 use beam_wire::message::api::{ApiCommitted, ApiGraph, ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::contain::{ApiProgress, ApiQuarantine, ApiRetry};
 use beam_wire::message::database::{ApiChangeDatabase, ApiDatabases};
@@ -97,6 +98,7 @@ fn answer<'a>(served: &'a Served<'a>, call: Incoming) -> Answer<'a> {
         ApiHealth => replies(cluster::health),
         ApiRepairs => replies(cluster::repairs),
         ApiVitals => replies(cluster::vitals),
+        ApiAge => replies(cluster::age),
         ApiReady => replies(cluster::ready),
         ApiBackupDetails => replies(cluster::backups),
         ApiMetrics => replies(cluster::metrics),

@@ -23,9 +23,6 @@ const VERSIONS_MAX: usize = 64;
 /// long.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
-/// How old the settings may be where they only decide about a notice.
-const LATELY: Duration = Duration::from_secs(1);
-
 /// The setting at the versions that were read lately.
 #[derive(Default)]
 pub(crate) struct Readings {
@@ -55,13 +52,6 @@ impl Readings {
         let settings = Arc::new(OnceCell::new());
         recent.push_back(Reading { at, began: now, settings: settings.clone() });
         settings
-    }
-
-    fn lately(&self, now: Instant) -> Option<QuerySettings> {
-        let recent = self.recent.lock().expect("no holder panics");
-        let fresh = recent.iter().filter(|reading| now - reading.began < LATELY);
-        let known = fresh.filter_map(|reading| Some((reading.at, *reading.settings.get()?)));
-        known.max_by_key(|(at, _)| *at).map(|(_, settings)| settings)
     }
 }
 
@@ -107,19 +97,6 @@ impl Settings {
             .get_or_try_init(|| self.read(at, deadline))
             .await
             .copied()
-    }
-
-    /// The settings at any version that was read lately, or else at this one. So many writes share
-    /// one look-up.
-    pub(crate) async fn lately(
-        &self,
-        at: Version,
-        deadline: Instant,
-    ) -> Result<QuerySettings, CallError> {
-        match self.readings.lately(self.env.now()) {
-            Some(settings) => Ok(settings),
-            None => self.at(at, deadline).await,
-        }
     }
 
     async fn read(&self, at: Version, deadline: Instant) -> Result<QuerySettings, CallError> {

@@ -17,11 +17,9 @@
 mod count;
 mod in_view;
 mod large;
-mod notice;
 mod plan;
 mod unwritten;
 
-pub(crate) use notice::{SearchAt, Searched};
 pub(crate) use plan::{Facts, Planner, refusal};
 
 use crate::settings::Settings;
@@ -39,14 +37,13 @@ use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{Effect, Outcome};
 use beam_wire::message::condition::Condition;
-use beam_wire::message::notice::{Noticed, UnusableGeometries};
+use beam_wire::message::notice::{Omissions, UnusableGeometries};
 use beam_wire::message::request::{ApiModify, UpdateOptions, UpdateReply};
 use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Version};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
-use notice::Notice;
 use plan::{Counts, Snapshot};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -96,7 +93,7 @@ impl Updates {
         request: &ApiModify,
         sender: &Sender,
         origin: Origin,
-    ) -> Result<Noticed<UpdateReply>, CallError> {
+    ) -> Result<(UpdateReply, Omissions), CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.expose(request, origin).await?;
         let asked =
@@ -173,7 +170,7 @@ impl Updates {
         Ok((update, Some(web)))
     }
 
-    async fn change(&self, asked: Asked<'_>) -> Result<Noticed<UpdateReply>, CallError> {
+    async fn change(&self, asked: Asked<'_>) -> Result<(UpdateReply, Omissions), CallError> {
         let Asked { request, sender, exposure, deadline, .. } = asked;
         let UpdateOptions { counted, condition, .. } = &request.options;
         let (update, web) = self.parse(request, exposure, deadline).await?;
@@ -187,16 +184,14 @@ impl Updates {
             asked: Asked { web: web.as_ref(), ..asked },
             guess: None,
             counts: None,
-            notice: Notice::None,
             unusable: None,
         };
         let written = self.writes.commit(&mut route, order).await?;
 
         let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
         let outcome = Outcome { version: written.version, attempts: written.plans };
-        let kept_in =
-            self.finish_notice(route.notice, &update, &request.options, &written, deadline).await;
-        Ok(Noticed { reply: UpdateReply { outcome, effect, kept_in }, notice: route.unusable })
+        let omissions = omissions(route.unusable, web.as_ref(), &request.options);
+        Ok((UpdateReply { outcome, effect, kept_in: None }, omissions))
     }
 
     /// How many facts the update has changed when it was committed at a version. None if they can't
@@ -257,8 +252,7 @@ struct Updating<'a> {
     /// change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
-    /// The notices of the last plan.
-    notice: Notice,
+    /// The notice of the last plan.
     unusable: Option<UnusableGeometries>,
 }
 
@@ -275,7 +269,6 @@ impl Route for Updating<'_> {
 
             self.guess = (is_guess || matches!(planned.facts, Facts::Large(..))).then_some(read);
             self.counts = planned.counts;
-            self.notice = planned.notice;
             self.unusable = planned.unusable;
             Ok(match planned.facts {
                 Facts::None => Plan::Nothing(read),
@@ -341,6 +334,16 @@ impl Updating<'_> {
             _ => Some(*effect),
         }
     }
+}
+
+/// What the reply to an update says that it has left out.
+pub(crate) fn omissions(
+    unusable: Option<UnusableGeometries>,
+    web: Option<&Arc<dyn Web>>,
+    options: &UpdateOptions,
+) -> Omissions {
+    let ignored_keys = web.filter(|_| options.reports_keys).map(|web| web.ignored_keys());
+    Omissions { unusable, ignored_keys: ignored_keys.unwrap_or_default() }
 }
 
 fn invalid_term(error: TermError) -> CallError {

@@ -1,6 +1,5 @@
 //! Chooses the version that an update reads, and plans its changes there.
 
-use super::notice::Notice;
 use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
@@ -51,7 +50,6 @@ pub(crate) struct Planner<'a> {
 pub(super) struct Planned {
     pub facts: Facts,
     pub counts: Option<Box<Counts>>,
-    pub notice: Notice,
     pub unusable: Option<UnusableGeometries>,
 }
 
@@ -93,7 +91,7 @@ impl Updates {
         let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
         let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
             Some(version) => Snapshot { version, is_guess: true },
-            None => Snapshot::certain(self.versions.resolve_confirmed(position, deadline).await?),
+            None => Snapshot::certain(self.versions.resolve_for_update(position, deadline).await?),
         };
         self.check_seen(request, deadline).await?;
         Ok(snapshot)
@@ -117,7 +115,7 @@ impl Updates {
         asked: Asked<'_>,
         guess: Version,
     ) -> Result<(Snapshot, Planned), CallError> {
-        let mut asking = pin!(self.versions.tail(asked.deadline));
+        let mut asking = pin!(self.versions.latest_for_update(asked.deadline));
         let mut planning = self.plan(update, asked, guess).boxed();
         let latest = tokio::select! { biased;
             latest = &mut asking => latest?,
@@ -171,31 +169,24 @@ impl Updates {
                 choices.apply(settings, limits.clone()),
                 &self.env,
             );
-            planning.map(move |changes| Ok((changes.map_err(refusal)?, settings))).boxed()
+            planning.map(|changes| changes.map_err(refusal)).boxed()
         };
         let planning = match choices.need_settings() {
             true => self.settings.run_with(read, deadline, plan).boxed(),
             false => plan(Default::default()),
         };
-        let (changes, settings) = asked.before_writing(&self.env, planned_by, planning).await?;
-
-        let is_union =
-            options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
-        let notice = match self.may_have_notice(update, options, is_union, read, deadline).await {
-            true => self.plan_notice(update, options, &changes, &limits.rights, deadline).await,
-            false => Notice::None,
-        };
+        let changes = asked.before_writing(&self.env, planned_by, planning).await?;
 
         let unusable = limits.resources.unusable.as_ref().and_then(UnusableValues::notice);
 
         let check = || has_no_effect(&changes, &source).boxed();
         if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
-            return Ok(Planned { facts: Facts::None, counts: None, notice, unusable });
+            return Ok(Planned { facts: Facts::None, counts: None, unusable });
         }
         let counts =
             if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
         let facts = Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?;
-        Ok(Planned { facts, counts, notice, unusable })
+        Ok(Planned { facts, counts, unusable })
     }
 
     /// Waits for a slot in which to plan changes at a version.

@@ -64,6 +64,11 @@ impl Ends {
         self.kept.push_back((asked, end));
     }
 
+    /// Another site has newer data, so no end has a known age.
+    pub fn forget(&mut self) {
+        self.kept.clear();
+    }
+
     /// The oldest end that is young enough, because views are most likely to have applied that one.
     pub fn within(&self, max_age: Duration, now: Moment) -> Option<Version> {
         let max_age = if is_planted(Bug::AgeUnchecked) { Duration::MAX } else { max_age };

@@ -10,8 +10,9 @@
 //! that began after them, and several are under way at once.
 
 use beam_wire::env::Env;
+use beam_wire::message::age::Tail;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, Retry, Version};
+use beam_wire::{CallError, Code, Retry};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -24,7 +25,7 @@ use tokio::time::Instant;
 const EVERY: Duration = Duration::from_millis(5);
 
 /// Asks the log where it ends.
-type Ask = dyn Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync;
+type Ask = dyn Fn() -> BoxFuture<'static, Result<Tail, CallError>> + Send + Sync;
 
 /// Shares questions about the end of the log.
 pub struct Latest {
@@ -38,9 +39,9 @@ pub struct Latest {
 #[derive(Default)]
 struct State {
     /// The question that is not sent yet, if a reader waits for one.
-    next: Option<Shared<BoxFuture<'static, Result<Version, CallError>>>>,
+    next: Option<Shared<BoxFuture<'static, Result<Tail, CallError>>>>,
     /// The newest question, for as long as a reader waits for it.
-    last: Option<WeakShared<BoxFuture<'static, Result<Version, CallError>>>>,
+    last: Option<WeakShared<BoxFuture<'static, Result<Tail, CallError>>>>,
     last_sent: Option<Instant>,
 }
 
@@ -49,7 +50,7 @@ impl Latest {
     /// called.
     pub fn new(
         env: &Env,
-        ask: impl Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync + 'static,
+        ask: impl Fn() -> BoxFuture<'static, Result<Tail, CallError>> + Send + Sync + 'static,
     ) -> Latest {
         Latest {
             env: env.clone(),
@@ -66,7 +67,7 @@ impl Latest {
     }
 
     /// A version that includes everything that was acknowledged before this call.
-    pub async fn version(&self, deadline: Instant) -> Result<Version, CallError> {
+    pub async fn version(&self, deadline: Instant) -> Result<Tail, CallError> {
         let next = self.join();
         self.env.timeout_at(deadline, next).await.unwrap_or_else(|_| Err(self.timed_out()))
     }
@@ -92,7 +93,7 @@ impl Latest {
     }
 
     /// The question that is sent next.
-    fn join(&self) -> Shared<BoxFuture<'static, Result<Version, CallError>>> {
+    fn join(&self) -> Shared<BoxFuture<'static, Result<Tail, CallError>>> {
         let mut state = lock(&self.state);
         if let Some(next) = &state.next {
             return next.clone();
@@ -144,7 +145,7 @@ fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use super::*;
     use beam_wire::env::sim::SimWorld;
-    use beam_wire::{Epoch, LogIndex};
+    use beam_wire::{Epoch, LogIndex, Version};
     use std::sync::atomic::{AtomicU64, Ordering};
 
     const ROUND_TRIP: Duration = Duration::from_millis(60);
@@ -163,7 +164,7 @@ mod tests {
             let env = clock.clone();
             Box::pin(async move {
                 env.sleep(ROUND_TRIP).await;
-                Ok(Version { epoch: Epoch(1), index })
+                Ok(Tail { reply: Version { epoch: Epoch(1), index }, notice: None })
             })
         });
         (latest, questions)
@@ -190,7 +191,7 @@ mod tests {
                 let (env, latest) = (&env, &latest);
                 async move {
                     env.sleep_until(started + ms(at)).await;
-                    let found = latest.version(env.now() + ms(1000)).await.unwrap().index.0;
+                    let found = latest.version(env.now() + ms(1000)).await.unwrap().reply.index.0;
                     (at, found, (env.now() - started).as_millis() as u64)
                 }
             };
@@ -219,7 +220,10 @@ mod tests {
                 let env = clock.clone();
                 Box::pin(async move {
                     env.sleep(ms(1)).await;
-                    Ok(Version { epoch: Epoch(1), index: LogIndex(0) })
+                    Ok(Tail {
+                        reply: Version { epoch: Epoch(1), index: LogIndex(0) },
+                        notice: None,
+                    })
                 })
             });
             let started = env.now();
@@ -270,7 +274,10 @@ mod tests {
                     env.sleep(ROUND_TRIP).await;
                     match down {
                         true => Err(CallError::later(Code::NoQuorum, 500, "no quorum")),
-                        false => Ok(Version { epoch: Epoch(1), index: LogIndex(1) }),
+                        false => Ok(Tail {
+                            reply: Version { epoch: Epoch(1), index: LogIndex(1) },
+                            notice: None,
+                        }),
                     }
                 })
             });

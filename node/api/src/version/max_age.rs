@@ -4,10 +4,12 @@
 use super::Versions;
 use super::ends::{Ends, Moment};
 use super::resolve::TAIL_TIMEOUT;
+use beam_wire::message::age::{Behind, Tail};
 use beam_wire::message::request::Bounded;
 use beam_wire::{CallError, Position, Version};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// The regular questions that may be under way: enough for a round trip of 600 ms.
@@ -33,9 +35,23 @@ impl Versions {
         let version = self.resolve(position, deadline).await?;
         let end = match known.filter(|end| end.epoch == version.epoch) {
             Some(end) => end,
-            None => self.resolve(Position::Latest, deadline).await?,
+            None => Box::pin(self.end_within(max_age, deadline)).await?,
         };
         Ok(version.max(end))
+    }
+
+    async fn end_within(&self, max_age: Duration, deadline: Instant) -> Result<Version, CallError> {
+        let _waiting = self.admission.version()?;
+        let Tail { reply, notice } = self.ask_log(&self.latest, deadline).await?;
+        notice.map_or(Ok(reply), |behind| behind.check_age(max_age).map(|()| reply))
+    }
+
+    /// Answers [`ApiAge`](beam_wire::message::age::ApiAge). It needs no quorum.
+    pub(crate) async fn age(&self, deadline: Instant) -> Result<Option<Duration>, CallError> {
+        Ok(match self.log.noticed_tail(false, deadline).await?.notice {
+            Some(Behind::Standby { age, .. }) => age,
+            Some(Behind::Fenced(_)) | None => None,
+        })
     }
 
     /// Asks the log for its end, as often as the reads of late need it. A question does not wait

@@ -22,7 +22,8 @@ use crate::admit::Admission;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
-use beam_wire::{CallError, Name, Version};
+use beam_wire::message::age::Tail;
+use beam_wire::{CallError, Name};
 use ends::Ends;
 use futures::future::BoxFuture;
 use latest::Latest;
@@ -57,19 +58,17 @@ impl Versions {
         views: RemoteViews,
         admission: Arc<Admission>,
     ) -> Versions {
-        let shared = |ask: for<'a> fn(
-            &'a RemoteLog,
-            Instant,
-        ) -> BoxFuture<'a, Result<Version, CallError>>| {
-            let (clock, log) = (env.clone(), log.clone());
-            Latest::new(env, move || {
-                let (log, deadline) = (log.clone(), clock.now() + resolve::TAIL_TIMEOUT);
-                Box::pin(async move { ask(&log, deadline).await })
-            })
-        };
+        let shared =
+            |ask: for<'a> fn(&'a RemoteLog, Instant) -> BoxFuture<'a, Result<Tail, CallError>>| {
+                let (clock, log) = (env.clone(), log.clone());
+                Latest::new(env, move || {
+                    let (log, deadline) = (log.clone(), clock.now() + resolve::TAIL_TIMEOUT);
+                    Box::pin(async move { ask(&log, deadline).await })
+                })
+            };
         let latest = shared(RemoteLog::tail_for_reads);
         let confirmed =
-            shared(|log, deadline| log.tail(true, deadline)).sharing_errors_with(&latest);
+            shared(|log, deadline| log.noticed_tail(true, deadline)).sharing_errors_with(&latest);
         let (ends, ends_are_wanted, progress) = Default::default();
         Versions {
             env: env.clone(),

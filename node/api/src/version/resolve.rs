@@ -5,6 +5,7 @@ use super::latest::Latest;
 use beam_fanout::position;
 use beam_fanout::position::Uncovered;
 use beam_remote::view::Views;
+use beam_wire::message::age::{Behind, Tail};
 use beam_wire::{CallError, Code, Epoch, Position, Version};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -30,6 +31,10 @@ const HEARD_WITHIN: Duration = Duration::from_millis(200);
 pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(now);
     now + (left - REASON_BEFORE.min(left / 10))
+}
+
+fn as_latest(Tail { reply, notice }: Tail) -> Result<Version, CallError> {
+    notice.as_ref().map_or(Ok(()), Behind::check_latest).map(|()| reply)
 }
 
 impl Versions {
@@ -78,7 +83,20 @@ impl Versions {
             return self.resolve(position, deadline).await;
         }
         let _waiting = self.admission.version()?;
-        Box::pin(self.tail(deadline)).await
+        Box::pin(self.confirmed_latest(deadline)).await
+    }
+
+    /// The same, with the errors of [`Versions::latest_for_update`].
+    pub(crate) async fn resolve_for_update(
+        &self,
+        position: Position,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
+        if position != Position::Latest {
+            return self.resolve(position, deadline).await;
+        }
+        let _waiting = self.admission.version()?;
+        Box::pin(self.latest_for_update(deadline)).await
     }
 
     /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a
@@ -128,26 +146,44 @@ impl Versions {
         }
     }
 
-    /// A version that includes everything that was acknowledged before, whatever the clocks of the
-    /// log nodes show.
+    /// A version that includes everything that this log has acknowledged before, whatever the
+    /// clocks of the log nodes show.
     pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
-        self.ask_log(&self.confirmed, deadline).await
+        Ok(self.ask_log(&self.confirmed, deadline).await?.reply)
+    }
+
+    /// The same, unless that is known to be old: at a fenced site, or a standby that has stopped.
+    pub(crate) async fn confirmed_latest(&self, deadline: Instant) -> Result<Version, CallError> {
+        as_latest(self.ask_log(&self.confirmed, deadline).await?)
+    }
+
+    /// The same for an update, which such a site refuses as a write.
+    pub(crate) async fn latest_for_update(&self, deadline: Instant) -> Result<Version, CallError> {
+        let Tail { reply, notice } = self.ask_log(&self.confirmed, deadline).await?;
+        notice.as_ref().map_or(Ok(()), Behind::check_update).map(|()| reply)
     }
 
     /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a
     /// little older.
     pub(crate) async fn latest(&self, deadline: Instant) -> Result<Version, CallError> {
-        self.ask_log(&self.latest, deadline).await
+        as_latest(self.ask_log(&self.latest, deadline).await?)
     }
 
-    async fn ask_log(&self, questions: &Latest, deadline: Instant) -> Result<Version, CallError> {
+    pub(super) async fn ask_log(
+        &self,
+        questions: &Latest,
+        deadline: Instant,
+    ) -> Result<Tail, CallError> {
         self.check_views()?;
         let asked = self.moment();
         let tail = questions.version(reason_by(self.env.now(), deadline)).await?;
-        self.check_epoch(tail)?;
-        self.progress.log_ends_at(tail, asked.uptime);
-        self.ends().add(asked, tail);
-        self.saw_in_log(tail);
+        self.check_epoch(tail.reply)?;
+        self.progress.log_ends_at(tail.reply, asked.uptime);
+        match tail.notice {
+            None => self.ends().add(asked, tail.reply),
+            Some(_) => self.ends().forget(),
+        }
+        self.saw_in_log(tail.reply);
         Ok(tail)
     }
 

@@ -5,7 +5,7 @@ use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};
 use super::shapes::{ShapesSnapshot, linked_shapes_denied};
 use super::validate::Validation;
-use super::{Order, PlannedWrite, Privilege, Writes};
+use super::{Order, PlannedWrite, Privilege, Recheck, Writes};
 use crate::admit::Turn;
 use crate::space::uncommitted::Hold;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
@@ -95,9 +95,13 @@ impl<'a> Underway<'a> {
     }
 
     /// Appends the write.
-    pub async fn attempt(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {
-        if self.needs_validation() || !self.write.clears.is_empty() {
-            return Box::pin(self.through_stages(attempts)).await;
+    pub async fn attempt(
+        &mut self,
+        attempts: &Attempts,
+        recheck: Option<&mut dyn Recheck>,
+    ) -> Result<Ended, CallError> {
+        if self.needs_validation() || !self.write.clears.is_empty() || recheck.is_some() {
+            return Box::pin(self.through_stages(attempts, recheck)).await;
         }
         let is_blind = self.write.reads.paths.is_empty() && !self.write.is_bulk();
         let depends_on = match is_blind {
@@ -117,7 +121,11 @@ impl<'a> Underway<'a> {
             && !self.order.sender.skips_validation
     }
 
-    async fn through_stages(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {
+    async fn through_stages(
+        &mut self,
+        attempts: &Attempts,
+        recheck: Option<&mut dyn Recheck>,
+    ) -> Result<Ended, CallError> {
         let writes = self.writes;
         let deadline = self.order.deadline;
         let mut draft = self.write.draft(self.version_to_read(attempts).await?)?;
@@ -168,6 +176,11 @@ impl<'a> Underway<'a> {
             }
         }
 
+        if let Some(recheck) = recheck {
+            let Some(reads) = recheck.up_to(draft.at).await? else { return Ok(Ended::Outdated) };
+            draft.reads.extend(reads);
+            is_wide = true;
+        }
         is_wide |= Box::pin(writes.keep_system_graphs(&mut draft, deadline)).await?;
 
         let sent = match is_wide {

@@ -1,6 +1,7 @@
 //! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted
 //! under the names of the union and of the default graph.
 
+use super::settings::check_settings;
 use super::verdict::too_large;
 use super::{PlannedWrite, Privilege, Sender, Writes};
 use beam_engine::QueryError;
@@ -116,6 +117,7 @@ impl SettingsWrite {
         let Some(settings) = position(SETTINGS_GRAPH, RESERVED.settings) else {
             return Ok(SettingsWrite::None);
         };
+        check_settings(terms, inserts)?;
         let is_setting = |fact: &&FactRef| {
             fact.graph == Some(settings)
                 && !terms.get(fact.predicate as usize).is_some_and(Receipt::has_predicate)

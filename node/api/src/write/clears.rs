@@ -9,10 +9,9 @@
 //! size.
 
 use super::planned::Draft;
-use super::{Parts, Writes};
+use super::{Origin, Parts, Writes};
 use beam_engine::{BLIND_CLEARS_MAX, Change, Source};
-use beam_wire::command::FactRef;
-use beam_wire::command::{AccessPath, Bulk};
+use beam_wire::command::{Bulk, FactRef};
 use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::{CallError, Code, Fact, Name, Term, TermId};
@@ -53,7 +52,9 @@ impl Writes {
         {
             Ok(Ok(Some(command))) => {
                 draft.command = command;
-                draft.reads.extend(graphs.into_iter().map(|graph| AccessPath::Graph(graph).hash()));
+                draft
+                    .reads
+                    .extend(graphs.into_iter().map(Origin::replacement).map(Origin::as_read));
                 return Ok(true);
             }
             Ok(Ok(None)) => {}

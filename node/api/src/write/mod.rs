@@ -4,7 +4,7 @@
 //! an open transaction, or from a revert.
 //! [`Writes::commit`] then takes it through these stages:
 //!
-//! 1. [`authorize`]: only admins write the settings and the shapes.
+//! 1. [`authorize`]: only admins write the shapes, and [`settings`] that have an effect.
 //! 2. Expand [`clears`]: replacing a graph becomes the deletes and inserts in which its two states
 //!    differ.
 //! 3. [`validate`]: the result must conform to the [`shapes`].
@@ -16,7 +16,8 @@
 //! 7. Judge its [`verdict`].
 //!
 //! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds
-//! at the commit, or the entry has a conflict. [`decide`] says what follows a verdict, without I/O,
+//! at the commit, or the entry has a conflict. The same goes for a route's [`Recheck`]. [`decide`]
+//! says what follows a verdict, without I/O,
 //! and [`run`] has the only retry loop. All attempts have one id, so at most one of them commits.
 //!
 //! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by
@@ -33,10 +34,12 @@ mod committed;
 mod decide;
 mod format;
 mod keep;
+mod origin;
 mod parts;
 mod planned;
 mod run;
 mod sender;
+mod settings;
 mod shapes;
 mod validate;
 pub(crate) mod verdict;
@@ -46,9 +49,10 @@ pub(crate) use authorize::{SettingsWrite, own_envelope};
 pub(crate) use clears::whole_graphs;
 pub(crate) use decide::Replan;
 pub(crate) use format::FormatInForce;
+pub(crate) use origin::Origin;
 pub(crate) use parts::{Collected, Parts};
 pub(crate) use planned::PlannedWrite;
-pub(crate) use run::{CommittedWrite, Order, Plan, Route};
+pub(crate) use run::{CommittedWrite, Order, Plan, Recheck, Route};
 pub(crate) use sender::{Privilege, Sender};
 
 use crate::admit::Limit;

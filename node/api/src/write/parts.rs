@@ -4,6 +4,7 @@
 //! Many facts leave for the log part by part, so they are never in memory all at once. If the
 //! transaction is not committed, its parts are [released](crate::space::uncommitted).
 
+use super::settings::check_settings;
 use super::verdict::{check_triple_terms, too_large};
 use super::{AwaitVerdict, Growth, PlannedWrite, SettingsWrite, Writes, own_envelope};
 use crate::space::uncommitted::Hold;
@@ -192,6 +193,7 @@ impl<'a> Parts<'a> {
     async fn send(&mut self) -> Result<(), CallError> {
         let part = std::mem::take(&mut self.builder).build(self.id);
         part.check_size().map_err(too_large)?;
+        check_settings(&part.terms, &part.inserts)?;
         if part.format() > BULK_FORMAT {
             self.writes.format.check_takes_long_facts(self.read.epoch).await?;
         }
@@ -266,7 +268,7 @@ fn with_terms(part: &Part, known: &HashMap<TermId, Term>) -> Option<Builder> {
 impl Writes {
     /// The part in these entries of the log, with the ids of its terms. None if they hold no valid
     /// part of this database.
-    pub(super) async fn read_part(
+    pub(crate) async fn read_part(
         &self,
         epoch: Epoch,
         entries: &[LogIndex],

@@ -1,8 +1,8 @@
 //! A write as its route has planned it, and as the stages of one attempt change it.
 
-use super::Growth;
 use super::authorize::{SettingsWrite, writes_shapes};
 use super::verdict::too_large;
+use super::{Growth, Origin};
 use crate::space::uncommitted::Hold;
 use beam_wire::command::{AccessPath, Bulk, Command, READS_MAX, Transact};
 use beam_wire::command::{BULK_FORMAT, TooLarge};
@@ -137,7 +137,10 @@ impl Draft {
             return Ok(body);
         }
         // This is safe, but conflicts with every concurrent write.
-        command.transact.reads = vec![AccessPath::Everything.hash()];
+        let reads = &mut command.transact.reads;
+        reads.retain(|hash| Origin::of_read(*hash).is_some());
+        reads.push(AccessPath::Everything.hash());
+        reads.sort_unstable();
         encode(command).map_err(too_large)
     }
 }

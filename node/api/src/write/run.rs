@@ -30,6 +30,19 @@ pub(crate) trait Route: Send {
     fn cross_epochs(&mut self) -> bool {
         false
     }
+
+    /// The check that each attempt makes for the route.
+    fn recheck(&mut self) -> Option<&mut dyn Recheck> {
+        None
+    }
+}
+
+/// A route whose plan depends on more facts than a read set can name. Wider access paths then cover
+/// only the moments before the commit, and a conflict with them needs no new plan.
+pub(crate) trait Recheck: Send {
+    /// Checks that the plan holds up to a version. Returns the access paths that cover it from
+    /// there on, or none if it is outdated.
+    fn up_to(&mut self, at: Version) -> BoxFuture<'_, Result<Option<Vec<u64>>, CallError>>;
 }
 
 /// What a route has planned.
@@ -37,8 +50,6 @@ pub(crate) enum Plan {
     Write(PlannedWrite),
     /// There is nothing to write at this version.
     Nothing(Version),
-    /// What the route has read was changed while it planned.
-    Outdated,
 }
 
 /// For whom a write is committed, and how.
@@ -159,7 +170,6 @@ impl Run<'_> {
                     self.writes.sources.confirm(version, self.order.deadline).await?;
                     return Ok(Ended::Nothing(version));
                 }
-                Plan::Outdated => return Ok(Ended::Outdated),
             };
             let authorized = self.writes.authorize(write.settings, self.order.sender).await;
             if authorized.as_ref().is_err_and(is_final) {
@@ -180,7 +190,7 @@ impl Run<'_> {
             Next::Finish => unreachable!("the loop has ended"),
         }
         self.attempts = self.attempts.with_fences(underway.has_stamps);
-        underway.attempt(&self.attempts).await
+        underway.attempt(&self.attempts, self.route.recheck()).await
     }
 
     /// The event to decide on, if there is one, and the outcome of the write if nothing follows.

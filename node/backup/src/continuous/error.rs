@@ -17,6 +17,12 @@ pub enum ContinuousError {
     /// A log node or a view does not answer, or refuses.
     #[error(transparent)]
     Cluster(#[from] CallError),
+    /// The last writer had a key with this name, and this one lacks it.
+    #[error(
+        "key {0} would restore nothing that is written from now on: give a --key for each key of \
+         the backup, or add --drop-keys"
+    )]
+    DroppedKey(String),
     /// The bucket has no backup.
     #[error(
         "{url} does not exist, or has no continuous backup: check the URL. `beam backup DIR` \

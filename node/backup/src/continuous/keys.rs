@@ -72,16 +72,12 @@ pub(super) fn fingerprint(bucket: &Bucket) -> u64 {
     short_hash(bucket.keys().ids().as_flattened()) >> 32
 }
 
-/// Logs the keys of the last writer that this one lacks.
-pub(super) fn warn_of_dropped_keys(bucket: &Bucket, catalog: &Catalog) {
-    let Some(last) = catalog.newest().and_then(|newest| catalog.notes.get(&newest.epoch)) else {
-        return;
-    };
-    for key in last.keys.iter().filter(|key| !bucket.keys().ids().contains(key)) {
-        tracing::warn!(
-            "key {} restores nothing that is written from now on, because this writer lacks it. \
-             If that is a mistake, start the writer with a --key for each key",
-            key_name(key)
-        );
+/// Fails if the last writer had a key that this one lacks.
+pub(super) fn check_keeps_keys(bucket: &Bucket, catalog: &Catalog) -> Result<()> {
+    let last = catalog.newest().and_then(|newest| catalog.notes.get(&newest.epoch));
+    let mut keys = last.into_iter().flat_map(|last| &last.keys);
+    match keys.find(|key| !bucket.keys().ids().contains(key)) {
+        Some(key) => Err(super::ContinuousError::DroppedKey(key_name(key).to_string())),
+        None => Ok(()),
     }
 }

@@ -56,6 +56,8 @@ pub struct WriterOptions {
     /// Claim the backup although its owner is alive, or has archived entries that this cluster
     /// lacks.
     pub take_over: bool,
+    /// Go on although the last writer had keys that this one lacks.
+    pub drop_keys: bool,
     /// Where the writer counts its uploads.
     pub uploads: Uploads,
 }
@@ -71,6 +73,7 @@ impl Default for WriterOptions {
             drill: None,
             reupload_after: None,
             take_over: false,
+            drop_keys: false,
             uploads: Uploads::default(),
         }
     }
@@ -192,7 +195,7 @@ impl<V: Views> Writer<'_, V> {
             let began = self.env.now();
             let Err(error) = Box::pin(self.archive(claimant, progress, &mut upkeep)).await;
             match error {
-                ContinuousError::Refused { .. } => return error,
+                ContinuousError::Refused { .. } | ContinuousError::DroppedKey(_) => return error,
                 ContinuousError::Deleted { .. } => progress.state.update(|state| {
                     state.catalog = Catalog::default();
                     state.restorable_from = None;
@@ -259,6 +262,7 @@ impl<V: Views> Writer<'_, V> {
             patience: self.source.idle,
             follower,
             takes_over: self.options.take_over,
+            drops_keys: self.options.drop_keys,
             silent: None,
         }
     }

@@ -114,5 +114,5 @@ pub async fn export_to_all<V: Views + Clone, W: FactWriter + Send + 'static>(
 
 fn is_exported(graphs: GraphPattern, fact: &Fact) -> bool {
     let is_by_name = matches!(graphs, GraphPattern::Named(_));
-    graphs.matches(&fact.graph) && (is_by_name || !RESERVED.is_system(&fact.graph))
+    graphs.matches(&fact.graph) && (is_by_name || fact.graph != RESERVED.settings)
 }

@@ -123,6 +123,11 @@ pub trait DatabaseCommand: clap::Args {
 
     fn connection(&self) -> &DatabaseConnection;
 
+    /// A URL other than that of the gateway, to which it sends a token or a password.
+    fn other_secret(&self) -> Option<url::Url> {
+        None
+    }
+
     fn signals(&self) -> Signals {
         Signals::EndProcess
     }
@@ -146,6 +151,9 @@ impl<C: DatabaseCommand> WithGateway<C> {
     /// Connects as the options say, and runs the command.
     pub fn run(self, given: &Given) -> Result<()> {
         let WithGateway { command, gateway } = self;
+        if !gateway.allows_unencrypted() {
+            command.other_secret().iter().try_for_each(gateway::check_is_private)?;
+        }
         let gateway = gateway.address(given, C::NEED_NODES)?;
         let prepared = command.prepare()?;
         let connection = command.connection();

@@ -21,7 +21,7 @@ use beam_remote::view::RemoteViews;
 use beam_store::StoreOptions;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
-use beam_wire::message::ownership::LogBackupUpdate;
+use beam_wire::message::ownership::{LogBackupUpdate, RefusalKind};
 use beam_wire::time::parse_duration;
 use beam_wire::{Epoch, Name};
 use bucket::{BucketArgs, is_continuous};
@@ -52,6 +52,9 @@ pub struct Args {
     /// more
     #[arg(long)]
     take_over: bool,
+    /// Go on without a key that the last agent had, which then restores no later write
+    #[arg(long)]
+    drop_keys: bool,
     /// The time between two uploads of new entries; a longer one costs fewer requests
     #[arg(
         long,
@@ -122,11 +125,13 @@ enum Command {
         #[command(flatten)]
         report: Report,
     },
-    /// Tell the cluster that a continuous backup has ended, which also lifts its fence; its objects
-    /// stay
+    /// Tell the cluster that a continuous backup has ended; its objects stay
     Forget {
         /// The URL of the backup
         url: String,
+        /// Also if the backup has fenced this cluster, which then takes writes beside its successor
+        #[arg(long)]
+        lift_fence: bool,
         #[command(flatten)]
         report: Report,
         #[command(flatten)]
@@ -192,8 +197,12 @@ pub fn run(args: Args) -> Result<()> {
             Command::Prune { url, keep, discard_epoch, plan, bucket, report } => {
                 prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan, report).await
             }
-            Command::Forget { url, report, connection } => {
-                forget(&Bucket::url_of(&url)?, report, &connection).await
+            Command::Forget { url, lift_fence, report, connection } => {
+                let url = Bucket::url_of(&url)?;
+                if !lift_fence {
+                    check_has_not_fenced(&url, &connection).await?;
+                }
+                forget(&url, report, &connection).await
             }
             Command::Apply(args) => diverged::apply::run(args).await,
             Command::Diverged(args) => diverged::run(args).await,
@@ -291,6 +300,20 @@ async fn prune(
         "restorable": inspect::periods_document(&pruned.restorable),
         "forks": Vec::from_iter(pruned.forks.iter().map(ToString::to_string)),
     }));
+    Ok(())
+}
+
+async fn check_has_not_fenced(url: &str, connection: &Connection) -> Result<()> {
+    let (log, env) = connection.open_log().await?;
+    let backups = log.backup_details(env.now() + ANSWER_WITHIN).await?.backups;
+    let of_url = backups.iter().filter(|backup| backup.status.report.url == url);
+    ensure!(
+        of_url
+            .flat_map(|backup| &backup.refusal)
+            .all(|refusal| refusal.kind != RefusalKind::Fenced),
+        "this cluster has a successor in {url}, and both would take writes: add --lift-fence to \
+         let it go on as a separate database"
+    );
     Ok(())
 }
 

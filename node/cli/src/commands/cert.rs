@@ -12,8 +12,8 @@ use crate::client::connection::default_node_certs;
 use crate::options::report::Output;
 use anyhow::{Context, bail, ensure};
 use beam_certs::{
-    Authority, CertificateReport, Issuer, Revocations, Revoked, days, identity_in, inspect_renewed,
-    principal_in, serial_number,
+    Authority, CertError, CertificateReport, Issuer, Revocations, Revoked, days, identity_in,
+    inspect_renewed, principal_in, serial_number,
 };
 use beam_wire::database::{Grant, Principal};
 use beam_wire::env::Env;
@@ -326,20 +326,39 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
         grant,
     };
 
+    let loses_database = |before: &Principal| match (&before.grant, &principal.grant) {
+        (_, Grant::All) => false,
+        (Grant::All, Grant::Only(_)) => true,
+        (Grant::Only(old), Grant::Only(new)) => !old.is_subset(new),
+    };
+    if old_role > Some(role) || before.as_ref().is_some_and(loses_database) {
+        check_is_revoked(env, dir, name)?;
+    }
+
     let mut written = FileReport::new(&args.common, dir);
     written.issue(env, &authority, &principal, args.lifetime.get())?;
     if let Some(old_role) = old_role.filter(|old_role| *old_role != role) {
-        eprintln!("{name} was a {old_role}, and is a {role} now");
+        eprintln!("{name} had the role {old_role}, and has the role {role} now");
     }
     eprintln!("{name} may use {}", principal.grant);
-    if let Some(before) = before.filter(|before| before.grant != principal.grant) {
-        eprintln!(
-            "the earlier certificate for {} stays valid until it expires or is revoked",
-            before.grant
-        );
-    }
     written.finish(json!({ "databases": databases::document(&principal.grant) }));
     Ok(())
+}
+
+/// Fails unless the certificate of a name is revoked, or has expired.
+fn check_is_revoked(env: &Env, dir: &Path, name: &Name) -> anyhow::Result<()> {
+    let file = format!("{name}.pem");
+    let is_void = |report: &CertificateReport| {
+        matches!(report.usable, Err(CertError::Revoked { .. }))
+            || report.not_after < env.unix_time()
+    };
+    if beam_certs::inspect(env, dir)?.iter().any(|report| report.file == file && is_void(report)) {
+        return Ok(());
+    }
+    bail!(
+        "each copy of the present certificate of {name} would keep its greater rights: first run \
+         `beam cert revoke {name}`"
+    )
 }
 
 fn revoke(env: &Env, args: Revoke) -> anyhow::Result<()> {
@@ -594,6 +613,8 @@ mod tests {
         );
         run("client alice").unwrap();
         assert_eq!(names("alice.pem"), "spiffe://beam/client/alice/role/writer");
+        assert!(run("client alice --role=reader").unwrap_err().contains("beam cert revoke alice"));
+        run("revoke alice").unwrap();
         run("client alice --role=reader").unwrap();
         assert_eq!(names("alice.pem"), "spiffe://beam/client/alice/role/reader");
     }
@@ -604,17 +625,23 @@ mod tests {
         beam_cert(dir.path(), "ca T=").unwrap();
         for (line, databases) in [
             ("client alice", "default"),
+            ("revoke alice", "default"),
             ("client alice --database=shop --database=Blog --database=shop", "Blog shop"),
             ("client alice --role=admin", "Blog shop"),
             ("revoke alice", "Blog shop"),
             ("renew alice", "Blog shop"),
+            ("revoke alice", "Blog shop"),
             ("client alice --database=default", "default"),
             ("renew alice", "default"),
+            ("revoke alice", "default"),
             ("client alice --role=writer --all-databases", "(all)"),
             ("renew alice", "(all)"),
+            ("revoke alice", "(all)"),
             ("client alice --role=reader", "(all)"),
+            ("revoke alice", "(all)"),
             ("client alice --database=default", "default"),
             ("client alice --role=admin", "(all)"),
+            ("revoke alice", "(all)"),
             ("client alice --role=writer", "default"),
         ] {
             beam_cert(dir.path(), line).unwrap();

@@ -397,9 +397,6 @@ async fn ask_cluster(args: &Args) -> Result<Asked> {
         }
         None => None,
     };
-    if graph.is_none() {
-        crate::output::shapes::warn_if_not_exported(&client, Position::Exact(version)).await?;
-    }
     let catalog = catalog_at(&client, version).await?;
     Ok(Asked { client, place, catalog, settings, graph })
 }

@@ -16,7 +16,7 @@ use beam_gateway::gateway;
 use beam_gateway::gateway::{GatewayOptions, Upstream};
 use beam_gateway::login::{self, Login};
 use beam_gateway::mcp::Mcp;
-use beam_gateway::site::Site;
+use beam_gateway::site::{Site, Users};
 use beam_gateway::tls::{Tls, TlsFiles};
 use beam_gateway::tokens::{self, Credential, TokensError};
 use beam_server::node::GatewayPlace;
@@ -70,6 +70,9 @@ pub struct GatewayArgs {
     /// Require no token, although tokens.json exists or an earlier start has required one
     #[arg(long, conflicts_with_all = ["tokens", "public"])]
     pub no_tokens: bool,
+    /// Without tokens, serve every user of this machine, and not only yours
+    #[arg(long, conflicts_with_all = ["tokens", "public"])]
+    all_users: bool,
     /// Let everybody read the present without a token, from any origin. Writes need a token of
     /// --tokens, by default tokens.json. `beam token create NAME --anonymous` chooses graphs and
     /// limits
@@ -85,6 +88,9 @@ pub struct GatewayArgs {
         default_missing_value = "1"
     )]
     behind_proxy: Option<NonZero<u8>>,
+    /// Let /email and /phone_number of a JWT match although it does not say that they are verified
+    #[arg(long)]
+    trust_contacts: bool,
     /// Let the web page sign in at the first issuer of the tokens, as this client
     #[arg(long, value_name = "ID")]
     login_client: Option<String>,
@@ -144,6 +150,7 @@ impl GatewayArgs {
             origins: self.origins.allow_origin.clone(),
             tls: files.map(|files| Tls::load(env, files)).transpose()?,
             proxies: self.behind_proxy.map_or(0, NonZero::get),
+            users: if self.all_users { Users::All } else { Users::Own },
         };
         // A link without a target is there, too.
         let has_default = !self.no_tokens && Path::new(DEFAULT_TOKENS).symlink_metadata().is_ok();
@@ -152,6 +159,7 @@ impl GatewayArgs {
             file,
             is_optional: self.tokens.is_none() && !has_default,
             is_public: self.public,
+            trusts_contacts: self.trust_contacts,
             state: state.to_owned(),
         });
         if let Some(file) = &self.login_secret {

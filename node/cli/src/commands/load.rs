@@ -39,14 +39,14 @@ pub struct Args {
     /// Make the graph of --graph, or the default graph, what the files say, in one transaction
     #[arg(long, conflicts_with = "restart")]
     replace: bool,
-    /// Let --replace empty the graph if the files have no facts
+    /// Let --replace take files that have no facts
     #[arg(long, requires = "replace")]
     allow_empty: bool,
     /// Change nothing: print the differences between the files and the database as a patch, and
     /// exit with 1 if there are any
     #[arg(long, conflicts_with_all = ["replace", "restart", "batch", "no_wait"])]
     compare: bool,
-    /// Load everything, also what an interrupted load has loaded before
+    /// Load everything, and leave what an interrupted load has loaded as it is
     #[arg(long)]
     restart: bool,
     /// Facts per transaction; by default 2000, or all of them if the database has shapes
@@ -73,16 +73,7 @@ fn at_least_one(text: &str) -> Result<usize, String> {
 }
 
 impl DatabaseCommand for Args {
-    const NEED_NODES: &[&str] = &[
-        "rdf-star",
-        "blank-nodes",
-        "keep-labels",
-        "compare",
-        "restart",
-        "batch",
-        "no-wait",
-        "in-flight",
-    ];
+    const NEED_NODES: &[&str] = &["compare", "restart", "batch", "no-wait", "in-flight"];
     /// The options for reading, and the local files: a missing one or an unknown format fails
     /// before anything is loaded.
     type Prepared = (Reading, Files);
@@ -199,6 +190,7 @@ fn document(summary: &Summary, reading: &Reading) -> Result<Value> {
     Ok(json!({
         "facts": summary.facts(),
         "files": Value::from_iter(summary.files.iter().map(file)),
+        "ignored_keys": summary.ignored_keys,
         "committed": summary.version.map(|version| version.to_string()),
         "load": summary.load.map(|load| load.to_string()),
         "revert": summary.load.map(revert_command),

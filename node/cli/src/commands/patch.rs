@@ -109,6 +109,12 @@ impl Applied {
 impl DatabaseCommand for Args {
     type Prepared = Input;
 
+    fn other_secret(&self) -> Option<url::Url> {
+        let url: url::Url = url_of(&self.source)?.parse().ok()?;
+        let has_token = self.source_token.as_ref().is_some_and(|token| !token.trim().is_empty());
+        (has_token || url.password().is_some()).then_some(url)
+    }
+
     fn connection(&self) -> &DatabaseConnection {
         &self.connection
     }

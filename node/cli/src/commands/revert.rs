@@ -9,11 +9,9 @@ use crate::output::logging::note;
 use crate::process::threads::runtime;
 use anyhow::{Result, anyhow};
 use beam_client::{
-    Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, Subset,
-    When,
+    Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When,
 };
 use beam_client_core::LoadId;
-use beam_client_core::internal::HistoryCalls;
 use beam_client_core::internal::NotUndoneCalls;
 use beam_client_core::internal::RevertCalls;
 use beam_load::plural::count;
@@ -23,12 +21,10 @@ use beam_wire::{CallError, Code};
 use indicatif::{HumanCount, ProgressBar};
 use std::io::Write;
 
-/// So many of the newest rows of the history are searched for other loads.
-const LATER_ROWS_MAX: u32 = 100;
-
 #[derive(clap::Args)]
 #[command(after_help = "A later change conflicts if the revert would change another value of the \
-                        same subject and predicate, in the same graph.")]
+                        same subject and predicate, in the same graph. So does a later write \
+                        of a fact that the revert would delete.")]
 pub struct Args {
     /// The transaction or the load to undo, or all from FIRST to LAST, as `beam history` lists them
     #[arg(value_name = "VERSION | LOAD | FIRST..LAST", required_unless_present = "to")]
@@ -47,7 +43,7 @@ pub struct Args {
     /// Leave conflicting values as they are, and undo the rest
     #[arg(long, conflicts_with = "force")]
     skip: bool,
-    /// Undo everything, so that old values stand beside conflicting later ones
+    /// Undo everything: put old values beside later ones, and delete facts that were written again
     #[arg(long)]
     force: bool,
     /// Output format
@@ -65,9 +61,6 @@ pub fn run(args: Args) -> Result<()> {
         let mut report =
             Report { load, revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
         let client = client.within(TIMEOUT);
-        if load.is_some() {
-            warn_of_other_loads(&client, &report).await?;
-        }
         if !args.yes {
             let plan =
                 client.plan_revert_of(load, &report.revert).await.map_err(|error| match error {
@@ -132,26 +125,6 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
     Ok(Revert { after, until, subset, on_conflict })
 }
 
-/// A fact that two loads have belongs to the first, so reverting that one also takes it from the
-/// second.
-async fn warn_of_other_loads(client: &Client, report: &Report) -> Result<()> {
-    let (after, own) = (Some(report.revert.after), Vec::from_iter(report.load));
-    let later = client
-        .history_rows(after, Position::Latest, &own, &Subset::default(), LATER_ROWS_MAX)
-        .await?;
-    let files = Vec::from_iter(
-        later.rows.iter().filter_map(|row| row.load.as_ref()?.files.first().map(String::as_str)),
-    );
-    if let Some(newest) = files.first() {
-        note(format_args!(
-            "warning: this load is followed by {}, the newest of {newest:?}. Facts that both have \
-             are deleted, too: load those files again afterwards",
-            count(files.len() as u64, "other load")
-        ));
-    }
-    Ok(())
-}
-
 /// Says what a revert would do, or has done.
 struct Report {
     /// If there is one, only its transactions are undone.
@@ -175,7 +148,7 @@ impl Report {
     fn finish(&self, reverted: &Reverted) -> Result<()> {
         self.print(reverted)?;
         if self.is_refused(reverted) {
-            return Err(refuse("later transactions have changed the same values", false));
+            return Err(refuse("later transactions have written the same values", false));
         }
         let has_left_out = self.not_undone.iter().flatten().any(|left| !left.are_new_prefixes);
         if has_left_out && reverted.version.is_none() && reverted.conflicts == 0 {
@@ -262,7 +235,7 @@ impl Report {
 
     /// The conflicts and what becomes of them, line by line.
     fn conflicts(&self, reverted: &Reverted) -> Vec<String> {
-        let Reverted { conflicts, late_conflicts, listed, .. } = reverted;
+        let Reverted { conflicts, listed, .. } = reverted;
         if *conflicts == 0 {
             return Vec::new();
         }
@@ -278,18 +251,13 @@ impl Report {
         lines.extend(match self.revert.on_conflict {
             OnConflict::Refuse if reverted.version.is_some() => None,
             OnConflict::Refuse => Some(
-                "--skip leaves these values as they are. --force puts the old values beside them."
+                "--skip leaves these values as they are. --force puts the old values beside them, \
+                 and deletes those that the undone changes had inserted."
                     .into(),
             ),
             OnConflict::Skip => Some("These values stay as they are.".into()),
             OnConflict::Force => Some("The old values stand beside these.".into()),
         });
-        lines.extend((*late_conflicts > 0).then(|| {
-            format!(
-                "The first {late_conflicts} came just before the commit, so the old values now \
-                 stand beside them."
-            )
-        }));
         lines
     }
 }

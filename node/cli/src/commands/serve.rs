@@ -113,6 +113,7 @@ pub fn run(args: Args) -> Result<()> {
         let data = node_directory(&folder.data, &folder.node.name);
         let backup = args.backup.prepare(&env, folder.topology(), &folder.node, &data).await?;
         let mut state = State::open(&folder, backup.is_some())?;
+        state.graph = args.read.graph.clone().unwrap_or_default();
         let tokens = options.tokens.as_ref().map(|tokens| tokens.file.as_path());
         if tokens.is_none() && !args.gateway.no_tokens {
             state.check_needs_no_tokens()?;
@@ -175,10 +176,7 @@ impl Args {
         });
         if let Some(first) = others.first() {
             let others = count(others.len() as u64, "file");
-            note(format_args!(
-                "Skipped {others} without the name of an RDF format, such as {}.",
-                first.display()
-            ));
+            note(format_args!("Skipped {others} without RDF, such as {}.", first.display()));
         }
         Ok(found)
     }
@@ -187,7 +185,7 @@ impl Args {
 /// To load the file again would bring back deleted facts, and to go on would serve its old content.
 fn refusal_of_changed(file: &Path, folder: &Folder) -> anyhow::Error {
     anyhow!(
-        "{word} has changed or appeared since the files were loaded, so the database lacks its \
+        "{word} has changed, appeared or got another --graph since the files were loaded, so the database lacks its \
          content. To load everything again and lose all other changes, delete {}. Otherwise start \
          with --keep-data, and run `beam load --replace {word}` or `beam load {word}` if you want \
          its facts",

@@ -161,8 +161,6 @@ fn create(file: &Path, args: Create) -> Result<()> {
     let (read, write) = cluster.rights(&databases.first(), &read, &write)?;
     let databases = databases.stored(role);
     let (credential, secret) = holder.credential(file)?;
-    let admits_all_clients =
-        matches!(&credential, Credential::Issuer(issuer) if issuer.audience == "account");
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
     let limits = TokenLimits {
         queries,
@@ -202,12 +200,6 @@ fn create(file: &Path, args: Create) -> Result<()> {
         "The token {name} is in {0}, for `--tokens {0}` of `beam serve` or `beam http`.",
         file.display()
     );
-    if admits_all_clients {
-        eprintln!(
-            "Keycloak gives the audience `account` to the tokens of all its clients. Add an \
-             audience mapper for Beam instead."
-        );
-    }
     if let Some(secret) = &secret {
         eprintln!("Its secret is shown only now:");
         if !report.is_json() {

@@ -5,7 +5,6 @@
 //! the two exists.
 
 use super::sparql::known_prefixes;
-use crate::output::logging::note;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::{Client, DEFAULT_GRAPH, Position, Statement, Subset, Term};
 use beam_rdf::history::parse_node;
@@ -87,17 +86,16 @@ impl IriOption {
         Ok(())
     }
 
-    /// The term that it stands for. With an unknown prefix it is taken as written, with a warning.
+    /// The term that it stands for.
     pub fn term(&self, prefixes: &Prefixes) -> Result<Term> {
         let IriOption::Prefixed { prefix, local } = self else { return self.as_written() };
-        if let Some((_, namespace)) = prefixes.iter().find(|(name, _)| name == prefix) {
-            return parse_node(&format!("{namespace}{local}")).map_err(|why| anyhow!(why));
+        self.check_prefix(prefixes)?;
+        match prefixes.iter().find(|(name, _)| name == prefix) {
+            Some((_, namespace)) => {
+                parse_node(&format!("{namespace}{local}")).map_err(|why| anyhow!(why))
+            }
+            None => self.as_written(),
         }
-        let term = self.as_written()?;
-        if let Err(why) = self.check_prefix(prefixes) {
-            note(format_args!("warning: using <{prefix}:{local}>, because {why}"));
-        }
-        Ok(term)
     }
 
     /// The prefixes with which to read it. The database is asked only if they matter.
@@ -142,32 +140,23 @@ impl IriOption {
         usage: GraphUse,
         exists: impl AsyncFn(&str) -> Result<bool>,
     ) -> Result<Term> {
-        let term = self.term(prefixes)?;
-        let (Term::Iri(expanded), Ok(Term::Iri(written))) = (&term, self.as_written()) else {
-            return Ok(term);
+        let term = self.term(prefixes);
+        let written = match self.as_written() {
+            Ok(written) if term.as_ref().ok() != Some(&written) => iri_of(written)?,
+            _ => return term,
         };
-        if *expanded == written || !exists(&written).await? {
-            return Ok(term);
+        if !exists(&written).await? {
+            return term;
         }
-
-        if !exists(expanded).await? {
-            note(format_args!(
-                "warning: using the existing graph <{written}>; in SPARQL, {written} is \
-                 <{expanded}>"
-            ));
-            return Ok(Term::Iri(written));
-        }
-        if usage == GraphUse::Replace {
+        if let Ok(Term::Iri(expanded)) = term
+            && (usage == GraphUse::Replace || exists(&expanded).await?)
+        {
             bail!(
                 "there are two graphs that {written} can mean: write '<{expanded}>' or \
                  '<{written}>'"
             );
         }
-        note(format_args!(
-            "warning: using <{expanded}>; for the graph with the unexpanded name, write \
-             '<{written}>'"
-        ));
-        Ok(term)
+        Ok(Term::Iri(written))
     }
 }
 

@@ -26,7 +26,7 @@ pub struct ReadArgs {
     base: Option<String>,
     /// The graph for facts that the file puts in none: an IRI or a prefixed name
     #[arg(long, value_name = "IRI")]
-    graph: Option<String>,
+    pub graph: Option<String>,
     /// The encoding, if it is not UTF-8 and the file does not declare it, such as windows-1252
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
@@ -47,7 +47,8 @@ pub struct ReadArgs {
     odd_terms: OddTermsArg,
     #[command(flatten)]
     literals: LiteralsArg,
-    /// Keep the labels of blank nodes, so that patches and exports name the same nodes
+    /// Where the labels of blank nodes come from; by default from the content of each file, so that
+    /// a repeated load adds nothing
     #[arg(long, value_enum, value_name = "LABELS")]
     blank_nodes: Option<BlankNodes>,
     /// The former spelling of --blank-nodes keep
@@ -62,6 +63,8 @@ enum BlankNodes {
     Keep,
     /// As Apache Jena has them, for its N-Quads and N-Triples, such as a backup of Fuseki
     Jena,
+    /// New ones, so that each load makes other nodes
+    New,
 }
 
 /// A URL may have `=` in its query, and a file in its name. So the text is split where a file
@@ -101,10 +104,11 @@ impl ReadArgs {
             odd_terms: self.odd_terms.get(),
             repairs: Repairs::new(move |repair| list.add(repair)),
             is_rdf_star: self.rdf_star || star.is_some(),
-            keeps_labels: self.keep_labels || self.blank_nodes.is_some(),
+            keeps_labels: self.keep_labels
+                || matches!(self.blank_nodes, Some(BlankNodes::Keep | BlankNodes::Jena)),
             label_encoding: match self.blank_nodes {
                 Some(BlankNodes::Jena) => LabelEncoding::Jena,
-                Some(BlankNodes::Keep) | None => LabelEncoding::Plain,
+                Some(BlankNodes::Keep | BlankNodes::New) | None => LabelEncoding::Plain,
             },
             ..Options::default()
         };
@@ -114,7 +118,8 @@ impl ReadArgs {
             directories.filter_map(|path| path.canonicalize().ok()).collect();
         let skipped =
             self.skip_invalid.then(|| List::new(self.skipped.clone(), Path::new(SKIPPED)));
-        Ok(Reading { options, skipped, repaired })
+        let has_new_nodes = self.blank_nodes == Some(BlankNodes::New);
+        Ok(Reading { options, skipped, has_new_nodes, repaired })
     }
 
     /// The values of `--graph` and `--base`.
@@ -181,7 +186,7 @@ pub fn find_files(paths: &[PathBuf], options: &Options) -> Result<Files> {
 pub fn name_others(others: &[PathBuf]) {
     const NAMED: usize = 10;
     for path in others.iter().take(NAMED) {
-        note(format_args!("{}: not loaded, its name shows no RDF format", path.display()));
+        note(format_args!("{}: not loaded, it is no RDF file", path.display()));
     }
     if others.len() > NAMED {
         eprintln!("and {} other files are not loaded", others.len() - NAMED);

@@ -142,16 +142,6 @@ async fn warn_of_stray_links(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// A database that is moved by its export would silently stop validating.
-pub async fn warn_if_not_exported(client: &Client, position: Position) -> Result<()> {
-    if has_match(client, &format!("GRAPH <{SHAPES_GRAPH}> {{ ?s ?p ?o }}"), position).await? {
-        eprintln!(
-            "The SHACL shapes are not in this export. Export them with --graph '{SHAPES_GRAPH}'"
-        );
-    }
-    Ok(())
-}
-
 async fn has_match(client: &Client, pattern: &str, position: Position) -> Result<bool> {
     let ask = Statement::new(own_statement(&format!("ASK {{ {pattern} }}")))
         .union_default_graph(true)

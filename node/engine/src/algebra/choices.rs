@@ -87,8 +87,9 @@ impl Update {
             )
         };
         let may_infer = self.operations.iter().any(reads_data);
+        let depends_on_union = self.reads_default_graph() || self.deletes_without_graph();
         Choices {
-            union: union.or((!self.reads_default_graph()).then_some(false)),
+            union: union.or((!depends_on_union).then_some(false)),
             infer: if may_infer { infer } else { Some(false) },
             names_relation: self.operations.iter().any(reads_relation),
         }

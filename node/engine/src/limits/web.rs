@@ -60,6 +60,9 @@ pub trait Web: Send + Sync + std::fmt::Debug {
         contexts: StoredContexts,
         memory: Arc<Memory>,
     ) -> BoxStream<'a, Result<Vec<Quad>>>;
+
+    /// Some keys of JSON-LD that the documents so far have left undefined.
+    fn ignored_keys(&self) -> Vec<String>;
 }
 
 impl Limits {

@@ -34,7 +34,7 @@ const WRITTEN_APART_MAX: usize = GRAPHS_MAX + 3;
 #[derive(Clone, Default)]
 pub struct Draft {
     unwritten: Arc<Unwritten>,
-    pub(super) streamed: Vec<StreamedMap>,
+    streamed: Vec<StreamedMap>,
     reads: Reads,
     /// The reads of the updates that only insert. They are apart, because a weaker level of
     /// isolation counts them as those of queries.
@@ -196,7 +196,7 @@ impl Draft {
         (is_indexed && self.streamed.is_empty()).then(|| self.unwritten.clone())
     }
 
-    pub(super) fn planned(&self) -> &Planned {
+    fn planned(&self) -> &Planned {
         &self.unwritten.planned
     }
 

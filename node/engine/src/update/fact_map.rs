@@ -150,6 +150,24 @@ impl FactMap {
         (self.inserts.is_empty() && self.deletes == [all]).then_some(graph)
     }
 
+    /// Whether it deletes each fact of a pattern in the named graphs.
+    pub(super) fn deletes_all(&self, pattern: Pattern) -> bool {
+        let Pattern { subject, predicate, object, graph } = self.pattern;
+        let covers = |own: Option<TermId>, other| own.is_none() || own == other;
+        let place = |term: Option<TermId>, own| term.map_or(own, TemplateTerm::Given);
+        let itself = [
+            place(subject, TemplateTerm::Subject),
+            place(predicate, TemplateTerm::Predicate),
+            place(object, TemplateTerm::Object),
+            TemplateTerm::Graph,
+        ];
+        matches!(graph, In::AnyNamed | In::Any)
+            && covers(subject, pattern.subject)
+            && covers(predicate, pattern.predicate)
+            && covers(object, pattern.object)
+            && self.deletes.contains(&itself)
+    }
+
     /// How many facts it changes for each that matches.
     pub(super) fn changes(&self) -> usize {
         self.deletes.len() + self.inserts.len()

@@ -10,7 +10,8 @@
 //!
 //! A WHERE reads the graphs that a query would ([`crate::data::dataset`]). Templates, CLEAR, ADD,
 //! COPY and MOVE mean the stored default graph, and "all graphs" leaves out the settings. A request
-//! may ask that deletes without a graph reach [all graphs](all_graphs) instead.
+//! may ask that deletes without a graph reach [all graphs](all_graphs) instead. Otherwise, under
+//! the union, no named graph may [keep their triples](surviving_triples).
 //!
 //! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts;
 //! DROP equals CLEAR, and never fails.
@@ -36,7 +37,6 @@ pub use edits::edit_reads;
 pub use effect::ChangedFacts;
 pub use solutions::WholeViews;
 pub use streamed::{Change, StreamedMap};
-pub use surviving_triples::ChangesSoFar;
 
 use crate::QueryError;
 use crate::algebra::choices::{follows_inference, follows_union};
@@ -119,10 +119,10 @@ impl Large {
 }
 
 impl Update {
-    /// Whether planning reads the source. INSERT DATA doesn't, and DELETE DATA only to find facts
-    /// in all graphs.
+    /// Whether planning may read the source. INSERT DATA doesn't, and DELETE DATA only for triples
+    /// without a graph.
     pub fn needs_read(&self) -> bool {
-        self.operations.iter().any(reads)
+        self.operations.iter().any(reads) || self.deletes_without_graph()
     }
 
     fn only_inserts(&self) -> bool {
@@ -194,6 +194,10 @@ struct Plan<'p> {
     reads: Reads,
     /// The graphs that this plan changes, without those of earlier steps.
     written: ChangedGraphs,
+    /// The triples that the current update deletes without a graph, as patterns in named graphs.
+    expected_gone: Vec<Pattern>,
+    /// The inserts of this update, if they must be told from those of earlier steps.
+    own_inserts: Option<BTreeSet<Fact>>,
 }
 
 type ChangedGraphs = BTreeSet<In>;
@@ -219,10 +223,13 @@ impl<'p> Plan<'p> {
             streamed,
             reads,
             written,
+            expected_gone: Vec::new(),
+            own_inserts: None,
         }
     }
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
+        self.begin_expecting(update);
         let mut data_blanks = Blanks::new();
         let mut operations = update.operations.iter().enumerate();
         while let Some((position, operation)) = operations.next() {
@@ -235,7 +242,8 @@ impl<'p> Plan<'p> {
             self.operation(update, position, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
         }
-        self.written.iter().try_for_each(|graphs| self.check_write(*graphs))
+        self.written.iter().try_for_each(|graphs| self.check_write(*graphs))?;
+        if self.expected_gone.is_empty() { Ok(()) } else { Box::pin(self.check_gone()).await }
     }
 
     fn check_write(&self, graphs: In) -> Result<(), QueryError> {
@@ -286,7 +294,7 @@ impl<'p> Plan<'p> {
                 };
                 match map.filter(|(map, _)| map.is_within(&self.limits.rights) && is_of_stated(map))
                 {
-                    Some((map, terms)) => {
+                    Some((map, terms)) if Box::pin(self.expect_matches_gone(modify)).await? => {
                         terms.into_iter().try_for_each(|term| {
                             keep(&mut self.planned, &self.meter, term).map(drop)
                         })?;
@@ -295,7 +303,7 @@ impl<'p> Plan<'p> {
                             None => self.map_facts(map).await,
                         }
                     }
-                    None => self.modify(update, position, modify).await,
+                    _ => self.modify(update, position, modify).await,
                 }
             }
             Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
@@ -371,6 +379,7 @@ impl<'p> Plan<'p> {
         let env = self.env;
         let mut facts = Vec::new();
         for Quads { graph, triples } in template {
+            let deletes_without_graph = change == Change::Delete && graph.is_none();
             let graph = match graph {
                 Some(name) if is_all_graphs(name) => all_graphs::id(),
                 Some(name) => {
@@ -396,12 +405,16 @@ impl<'p> Plan<'p> {
                 let stays = change == Change::Delete && triple.quoted().is_some();
                 let Some([subject, predicate, object]) = terms.filter(|_| !stays) else { continue };
                 let mut id = |term| keep(&mut self.planned, &self.meter, term);
-                facts.push(Fact {
+                let fact = Fact {
                     subject: id(subject)?,
                     predicate: id(predicate)?,
                     object: id(object)?,
                     graph,
-                });
+                };
+                if deletes_without_graph {
+                    self.expect_gone(&fact)?;
+                }
+                facts.push(fact);
                 self.meter.take(FACT_BYTES)?;
             }
         }
@@ -430,6 +443,10 @@ impl<'p> Plan<'p> {
                 }
                 Change::Insert => self.planned.insert(*fact),
             }
+        }
+        if let (Change::Insert, Some(own)) = (change, &mut self.own_inserts) {
+            self.meter.take(facts.len() * FACT_BYTES)?;
+            own.extend(facts);
         }
         if self.planned.index.is_some() {
             self.meter.take(self.planned.inserts.len().saturating_sub(before) * INDEXED_BYTES)?;

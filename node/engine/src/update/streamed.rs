@@ -63,6 +63,11 @@ impl StreamedMap {
         self.map.pattern.graph
     }
 
+    /// Whether it deletes each stored fact of a pattern in the named graphs.
+    pub(super) fn deletes_all(&self, pattern: Pattern) -> bool {
+        self.map.deletes_all(pattern)
+    }
+
     /// The changes for a stored fact. A delete cancels a planned insert of the same fact, but no
     /// insert of a map.
     pub fn changes(&self, stored: &Fact) -> impl Iterator<Item = (Change, Fact)> {

@@ -23,6 +23,8 @@ pub struct TokenOptions {
     pub is_optional: bool,
     /// Whether everybody reads all graphs, unless the file has an anonymous token.
     pub is_public: bool,
+    /// Whether `/email` and `/phone_number` match if a JWT does not say that they are verified.
+    pub trusts_contacts: bool,
     /// The directory that keeps the keys of identity providers for the next start.
     pub state: PathBuf,
 }
@@ -30,6 +32,8 @@ pub struct TokenOptions {
 /// The callers of one reading of the file.
 #[derive(Default)]
 pub struct Directory {
+    /// See [`TokenOptions::trusts_contacts`].
+    pub trusts_contacts: bool,
     callers: HashMap<Credential, Arc<Caller>>,
     /// In the order of the file.
     pub issuers: Vec<Listed>,
@@ -105,7 +109,8 @@ impl Reader {
         tokens.retain(|token| *token != Token::nothing_is_public());
         tokens.extend(options.is_public.then(Token::public));
 
-        let mut directory = Directory::default();
+        let mut directory =
+            Directory { trusts_contacts: self.options.trusts_contacts, ..Directory::default() };
         for token in tokens {
             let credential = token.credential.clone();
             // Requests that are running go on counting.

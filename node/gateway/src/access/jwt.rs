@@ -31,6 +31,8 @@ pub struct Jwt<'t> {
     claims: Value,
     signed: &'t [u8],
     signature: Vec<u8>,
+    /// An address or a number counts although the token does not say whether it is verified.
+    pub trusts_contacts: bool,
 }
 
 #[derive(Deserialize)]
@@ -52,6 +54,7 @@ impl<'t> Jwt<'t> {
             claims: serde_json::from_slice(&decode(claims)?).ok()?,
             signed: &text[..header.len() + 1 + claims.len()],
             signature: decode(signature)?,
+            trusts_contacts: false,
         })
     }
 
@@ -79,13 +82,12 @@ impl<'t> Jwt<'t> {
         format!("{text:.SHOWN_CHARACTERS_MAX$}{rest}{doubt}")
     }
 
-    /// Whether the issuer says that its user has merely typed in the address or the number at this
-    /// pointer.
+    /// Whether the user may have merely typed in the address or the number at this pointer.
     fn is_unverified(&self, pointer: &str) -> bool {
         // Cognito writes the Boolean as a string.
-        let is_false = |value: &Value| *value == false || value == "false";
-        VERIFIABLE.contains(&pointer)
-            && self.claims.pointer(&format!("{pointer}_verified")).is_some_and(is_false)
+        let is_true = |value: &Value| *value == true || value == "true";
+        let said = || self.claims.pointer(&format!("{pointer}_verified"));
+        VERIFIABLE.contains(&pointer) && !said().map_or(self.trusts_contacts, is_true)
     }
 
     /// Whether the issuer has a value for this claim, and has left it out, as Entra ID does with

@@ -103,6 +103,8 @@ impl Drop for Admitted {
 pub struct Connection {
     /// The address of the client, or of its proxy.
     pub from: IpAddr,
+    /// Whether the client runs as the gateway's user. It is known only where that matters.
+    pub is_of_own_user: OnceLock<std::io::Result<bool>>,
     /// The verified certificate of the client.
     pub certificate: OnceLock<Credential>,
     /// The host that its first request has named.
@@ -136,8 +138,8 @@ impl Connection {
             since: env.now(),
             has_had_request: false,
         });
-        let (certificate, host) = (OnceLock::new(), OnceLock::new());
-        Connection { from, certificate, host, env: env.clone(), activity, eviction: Notify::new() }
+        let (is_of_own_user, certificate, host, eviction) = Default::default();
+        Connection { from, is_of_own_user, certificate, host, env: env.clone(), activity, eviction }
     }
 
     pub fn busy(self: &Arc<Self>) -> Busy {

@@ -6,6 +6,7 @@ pub mod deliver;
 pub mod encoding;
 pub mod negotiate;
 pub mod notice;
+pub mod owner;
 pub mod parameters;
 pub mod problem;
 pub mod results;

@@ -135,7 +135,7 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
 }
 
 fn has_conflicts() -> Problem {
-    let detail = "nothing was changed, because later transactions have changed the same values: \
+    let detail = "nothing was changed, because later transactions have written the same values: \
                   see them with plan=true, and choose conflicts=skip or conflicts=force";
     Problem::of_code(Code::Conflict, detail)
 }

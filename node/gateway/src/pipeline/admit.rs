@@ -122,6 +122,9 @@ async fn admit(arrival: &Arrival<'_>, head: Parts, body: Incoming) -> Result<Res
         return probe(gateway, &head).await;
     }
 
+    if !gateway.access.has_tokens() {
+        gateway.site.check_user(&head.headers, connection)?;
+    }
     let own = gateway.site.check_host(&head, &connection.host, gateway.access.has_tokens())?;
     if let Handler::File(file) = to.route.handler {
         return file(gateway, &head);

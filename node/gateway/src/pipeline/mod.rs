@@ -2,6 +2,7 @@
 //! [writes](write::write).
 
 pub mod admit;
+pub mod age;
 pub mod archived;
 pub mod audit;
 pub mod conditional;

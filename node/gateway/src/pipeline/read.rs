@@ -18,6 +18,7 @@ use hyper::header::{
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+const AGE: HeaderName = HeaderName::from_static("beam-age");
 const AT: HeaderName = HeaderName::from_static("beam-at");
 const SESSION: HeaderName = HeaderName::from_static("beam-session");
 const TIME: HeaderName = HeaderName::from_static("beam-time");
@@ -118,6 +119,8 @@ struct Reading {
     position: Position,
     /// The time that was asked for.
     time: Option<Timestamp>,
+    /// How old the present of a standby is.
+    age: Option<Duration>,
     session: Session,
     origin: Origin,
     resource: Resource,
@@ -174,7 +177,11 @@ impl Reading {
         // `default` exists at every version, and the recent one needs no quorum.
         let existing = if exchange.database.is_default() { Position::Recent } else { position };
         let origin = exchange.known.origin(&exchange.client()?, existing).await?;
-        Ok(Reading { position, time, session, origin, resource, variant, caching })
+        let age = match position {
+            Position::Exact(_) => None,
+            _ => exchange.known.age.get(exchange.cluster).await,
+        };
+        Ok(Reading { position, time, age, session, origin, resource, variant, caching })
     }
 
     /// The response 304, if the client has the result already. Nothing is evaluated for it.
@@ -222,6 +229,8 @@ impl Reading {
         response.headers_mut().insert(ETAG, value(self.tag(version).to_string()));
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(self.caching));
         response.headers_mut().extend(self.time.map(|time| (TIME, value(time.to_string()))));
+        let seconds = |age: Duration| value(format!("{:.3}", age.as_secs_f64()));
+        response.headers_mut().extend(self.age.map(|age| (AGE, seconds(age))));
         response
     }
 

@@ -1,5 +1,6 @@
 //! What a gateway remembers of its databases, so that most requests take one call.
 
+use crate::pipeline::age::StandbyAge;
 use crate::pipeline::key::fingerprint;
 use beam_client::{Client, ClientError, Place, Settings};
 use beam_wire::message::log::LogIdentity;
@@ -13,6 +14,7 @@ const SETTINGS_MAX: usize = 64;
 /// The identity of the log, and the settings that were read last.
 #[derive(Default)]
 pub struct SettingsCache {
+    pub age: StandbyAge,
     log: Mutex<Option<LogIdentity>>,
     /// One for each name, the newest last.
     settings: Mutex<VecDeque<KnownSettings>>,

@@ -22,8 +22,8 @@ use beam_client::{Builder, BulkTransaction, Receipt};
 use beam_client_core::{LoadId, NamedLoad};
 use beam_engine::MEMORY_BYTES;
 use beam_rdf::read::{
-    Allowance, Contexts, Encoding, Format, Neighbours, Options, PeerFormat, Progress, Quad,
-    ReadError,
+    Allowance, Contexts, Encoding, Format, Neighbours, Numbering, Options, PeerFormat, Progress,
+    Quad, ReadError,
 };
 use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
@@ -122,6 +122,8 @@ pub struct Uploaded {
     pub has_shapes: bool,
     /// One of its documents is only a context for the others.
     has_context: bool,
+    /// The name of its first document without facts.
+    pub empty_document: Option<String>,
     /// The hash of its documents.
     pub content: blake3::Hasher,
     /// The name of the load in the history, if the body has the names of files.
@@ -456,6 +458,7 @@ impl Reader<'_> {
         chunks: impl Stream<Item = Result<Bytes, Problem>>,
         sink: &mut Sink<'_>,
     ) -> Result<(), Problem> {
+        let facts_before = sink.uploaded.facts;
         let (output, mut batches) = mpsc::channel(WAITING_MAX);
         let (receiving, input) = pipe(self.exchange, chunks);
         let skipped = self.choices.skips_invalid.then(|| sink.uploaded.findings.clone());
@@ -516,8 +519,8 @@ impl Reader<'_> {
         uploaded.ignored_keys.extend(progress.ignored_keys());
         uploaded.ignored_keys.truncate(NAMES_MAX);
         uploaded.has_context |= progress.is_only_context();
-        if progress.may_be_star() {
-            uploaded.findings.note_ambiguity();
+        if uploaded.facts == facts_before && !progress.is_only_context() {
+            uploaded.empty_document.get_or_insert_with(|| name.to_owned());
         }
         progress
             .warnings()
@@ -535,7 +538,11 @@ impl Reader<'_> {
         input: Input,
         output: mpsc::Sender<Vec<Quad>>,
     ) -> Result<Progress, Problem> {
-        let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
+        let numbering = match self.choices.copies.clone() {
+            Some(copies) => Numbering::OfContent(copies),
+            None => Numbering::Given(self.exchange.env().random_u64()),
+        };
+        let allowance = self.allowance.clone();
         let (fact_bytes, fact_bytes_max) =
             (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {
@@ -545,7 +552,7 @@ impl Reader<'_> {
                 false => error.into(),
             };
             let mut quads = options
-                .read_body(input, &name, options.format, load, allowance.clone())
+                .read_body(input, &name, options.format, numbering, allowance.clone())
                 .map_err(problem)?;
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);

@@ -253,13 +253,17 @@ impl Facts for Graphs<'_> {
                 self.uploaded = upload.insert(&destination, transaction).await?;
             }
 
-            let Uploaded { facts, triples, prefixes, content, .. } = &mut self.uploaded;
+            let Uploaded { facts, triples, prefixes, content, empty_document, .. } =
+                &mut self.uploaded;
             // The protocol lets a PUT empty a graph.
-            if *facts == 0 && exchange.parameters.switch("allow-empty")? == Some(false) {
-                return Err(Problem::invalid(
-                    "the upload has no facts, and would empty the graph: allow that with \
-                     allow-empty. Nothing was changed",
-                ));
+            let empty = if *facts == 0 { Some("the upload") } else { empty_document.as_deref() };
+            if let Some(name) = empty
+                && exchange.parameters.switch("allow-empty")? == Some(false)
+            {
+                return Err(Problem::invalid(format!(
+                    "{name} has no facts, and would replace those of the graph: allow that with \
+                     allow-empty. Nothing was changed"
+                )));
             }
             let (request, prefixes) =
                 (request(exchange, content.finalize()), std::mem::take(prefixes));

@@ -42,18 +42,17 @@ pub fn expect_backup(
 impl KnownBackups {
     /// Fails if a successor has taken a backup of this cluster over.
     pub fn check_fence(&self, readiness: &Readiness) -> Result<(), CallError> {
-        for (url, ownership) in self.ownerships(readiness) {
-            let Some(refusal) =
-                ownership.refusal.filter(|refusal| refusal.kind == RefusalKind::Fenced)
-            else {
-                continue;
-            };
-            let why = refusal.why;
-            return Err(CallError::fenced(format!(
-                "it has lost its backup in {url}: {why}. See `beam status`"
-            )));
-        }
-        Ok(())
+        self.fence(readiness)
+            .map_or(Ok(()), |why| Err(CallError::fenced(format!("{why}. See `beam status`"))))
+    }
+
+    /// Why the cluster is fenced, if it is.
+    pub fn fence(&self, readiness: &Readiness) -> Option<String> {
+        self.ownerships(readiness).into_iter().find_map(|(url, ownership)| {
+            let refusal =
+                ownership.refusal.filter(|refusal| refusal.kind == RefusalKind::Fenced)?;
+            Some(format!("it has lost its backup in {url}: {}", refusal.why))
+        })
     }
 
     /// The values that hold in the log's epoch.

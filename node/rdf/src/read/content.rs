@@ -14,10 +14,18 @@ pub(super) const HEAD_BYTES: u64 = 64 << 10;
 /// The lines that are searched for the name of a graph.
 const LINES_MAX: usize = 100;
 
+/// The extensions of RDF that Beam does not read.
+pub(super) const UNREAD: [&str; 8] =
+    ["trix", "hdt", "jelly", "rpb", "pbrdf", "hext", "yamlld", "ndjsonld"];
+
 /// What the beginning of a text shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
     Rdf(Format),
+    /// RDF in a format that Beam does not read.
+    OtherRdf,
+    /// RDF/JSON, which is read only under its name.
+    RdfJson,
     /// XML that does not mention the namespace of RDF.
     Xml,
     /// JSON without a keyword of JSON-LD.
@@ -54,6 +62,7 @@ pub(super) fn choose(
             Ok(named)
         }
         (Content::Rdf(format), _) => Ok(format),
+        _ if UNREAD.contains(&extension) => Err(Refusal(Content::OtherRdf)),
         (Content::Xml, Some(RdfXml)) => Ok(RdfXml),
         (Content::Json, Some(JsonLd)) => Ok(JsonLd),
         // The keywords may follow later, and the parser refuses JSON that holds no RDF.
@@ -67,12 +76,24 @@ pub(super) fn choose(
 }
 
 impl Refusal {
+    /// Whether the text has facts, which a load must not leave out.
+    pub(super) fn is_of_rdf(self) -> bool {
+        matches!(self.0, Content::OtherRdf | Content::RdfJson)
+    }
+
     /// `how_to_name` tells the sender how to name a format.
     pub(super) fn message(self, how_to_name: &str) -> String {
         match self.0 {
             Content::Table => "this is a table (CSV or TSV), not RDF: convert it first, for \
                                example with Tarql or an RML mapper"
                 .into(),
+            Content::OtherRdf => "this is RDF in a format that Beam does not read, such as TriX \
+                                  or HDT: convert it to N-Quads first"
+                .into(),
+            Content::RdfJson => {
+                "this is RDF/JSON: give it the extension .rj, or the type application/rdf+json"
+                    .into()
+            }
             Content::Html => {
                 "this is a web page (HTML), not RDF: get the file that it links to".into()
             }
@@ -101,6 +122,9 @@ impl Refusal {
 impl Content {
     /// `head` is UTF-8 without a byte-order mark, or not a text at all.
     pub(super) fn of(head: &[u8]) -> Content {
+        if head.starts_with(b"$HDT") {
+            return Content::OtherRdf;
+        }
         if let Some(kind) = binary_kind(head) {
             return Content::Binary(kind);
         }
@@ -162,7 +186,8 @@ fn markup(text: &str) -> Option<Content> {
         name == "?xml" || name.starts_with("!--") || name.eq_ignore_ascii_case("!doctype");
     let declares_namespace =
         tag.split_whitespace().skip(1).any(|attribute| attribute.starts_with("xmlns"));
-    if !is_declaration && !declares_namespace && !name.eq_ignore_ascii_case("html") {
+    let is_root = ["html", "trix"].iter().any(|root| name.eq_ignore_ascii_case(root));
+    if !is_declaration && !declares_namespace && !is_root {
         return None;
     }
     let mut tags = text.split('<').skip(1);
@@ -170,6 +195,7 @@ fn markup(text: &str) -> Option<Content> {
     let root = root.split(|c: char| c == '>' || c.is_whitespace()).next().unwrap_or_default();
     Some(match text.contains("22-rdf-syntax-ns#") {
         _ if root.eq_ignore_ascii_case("html") && !text.contains(":RDF") => Content::Html,
+        _ if root.eq_ignore_ascii_case("trix") => Content::OtherRdf,
         true => Content::Rdf(Format::RdfXml),
         false => Content::Xml,
     })
@@ -177,10 +203,17 @@ fn markup(text: &str) -> Option<Content> {
 
 fn json(text: &str) -> Option<Content> {
     let object = text.strip_prefix('[').unwrap_or(text).trim_start();
-    object.strip_prefix('{')?.trim_start().strip_prefix('"')?;
+    let members = object.strip_prefix('{')?.trim_start().strip_prefix('"')?;
     let has_keyword =
         ["\"@context\"", "\"@graph\"", "\"@id\""].iter().any(|keyword| text.contains(keyword));
-    Some(if has_keyword { Content::Rdf(Format::JsonLd) } else { Content::Json })
+    // A subject, then a predicate, and then the first key of an object.
+    let is_rdf_json = matches!(
+        Vec::from_iter(members.split('"').step_by(2).take(3))[..],
+        [subject, predicate, "type" | "value" | "lang" | "datatype"]
+            if subject.contains(':') && predicate.contains(':')
+    );
+    let without_keyword = if is_rdf_json { Content::RdfJson } else { Content::Json };
+    Some(if has_keyword { Content::Rdf(Format::JsonLd) } else { without_keyword })
 }
 
 /// The lines that are neither empty nor comments.

@@ -20,6 +20,7 @@ use oxiri::Iri;
 use oxrdfio::RdfFormat;
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Seek};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -36,9 +37,20 @@ const HEAD_BYTES_MIN: u64 = 1024;
 /// The declaration of a version counts only this near to the beginning of a text.
 const VERSION_BYTES_MAX: u64 = 16 << 10;
 
-/// Members with these extensions are no data, although their text may begin like it.
-const NO_DATA: [&str; 12] =
-    ["md", "rst", "html", "htm", "pdf", "rq", "ru", "sparql", "shex", "xsl", "xslt", "svg"];
+/// Files with these extensions are no data, although their content may begin like it.
+const NO_DATA: [&str; 19] = [
+    "md", "rst", "html", "htm", "pdf", "rq", "ru", "sparql", "srx", "shex", "shexc", "xsl", "xslt",
+    "svg", "odt", "ods", "odp", "epub", "jar",
+];
+
+/// Whether a file has facts, if its name shows that.
+pub(super) fn is_rdf_by_name(path: &Path) -> Option<bool> {
+    let extension = extension(&path.to_string_lossy());
+    let is_rdf = Format::of_input(path).is_some()
+        || PeerFormat::from_name(&extension).is_some()
+        || content::UNREAD.contains(&extension.as_str());
+    if is_rdf { Some(true) } else { NO_DATA.contains(&extension.as_str()).then_some(false) }
+}
 
 /// Where a text comes from.
 pub(super) enum Origin {
@@ -263,68 +275,66 @@ impl Documents {
         if let Some(format) = self.options.format {
             return self.document(&place, text, format, Evidence::Name);
         }
-        match self.options.peer_format.or_else(|| PeerFormat::from_name(&extension(&self.file))) {
-            Some(PeerFormat::Thrift) => {
-                return Ok(self.records(
-                    "RDF Thrift",
-                    Box::new(Thrift::new(self.progress.clone())),
-                    text,
-                ));
-            }
-            Some(PeerFormat::RdfJson) => {
-                return self.rdf_json(text).map_err(|error| self.failed(&place, &error));
-            }
-            None => {}
-        }
-        let (first, text) =
-            peek(text, binary::HEAD_BYTES).map_err(|error| self.failed(&place, &error))?;
-        let text = Box::new(text);
-        if binary::is_binary(&first) {
-            return Ok(self.records(
-                "binary RDF",
-                Box::new(Binary::new(self.progress.clone())),
-                text,
-            ));
-        }
+        let peer_format =
+            self.options.peer_format.or_else(|| PeerFormat::from_name(&extension(&self.file)));
+        let text = match self.of_peer(&place, text, peer_format)? {
+            ControlFlow::Break(document) => return Ok(document),
+            ControlFlow::Continue(text) => text,
+        };
         let named = self.options.expected.or_else(|| Format::of_input(Path::new(&self.file)));
         let (head, text) = self.head(text).map_err(|error| self.failed(&place, &error))?;
         let format = content::choose(&head, named, &extension(&self.file));
         let format = format.map_err(|refusal| {
-            self.progress.found_no_rdf();
+            if !refusal.is_of_rdf() {
+                self.progress.found_no_rdf();
+            }
             failure(&self.file, refusal.message(&self.how_to_name()))
         })?;
         self.document(&place, text, format, Evidence::of(format, named))
     }
 
-    /// The document of a file in a binary format, which has no encoding.
+    /// The document of a text in a format of other stores, or else that text.
+    fn of_peer(
+        &self,
+        place: &FileLocation,
+        text: Box<dyn Read + Send>,
+        named: Option<PeerFormat>,
+    ) -> Result<ControlFlow<Document, Box<dyn Read + Send>>, ReadError> {
+        let failed = |error| self.failed(place, &error);
+        let (first, text) = peek(text, binary::HEAD_BYTES).map_err(failed)?;
+        let (text, progress) = (Box::new(text), self.progress.clone());
+        let parser = match named {
+            Some(PeerFormat::Thrift) => {
+                self.records("RDF Thrift", Box::new(Thrift::new(progress)), text)
+            }
+            Some(PeerFormat::RdfJson) => self.rdf_json(text).map_err(failed)?,
+            None if binary::is_binary(&first) => {
+                self.records("binary RDF", Box::new(Binary::new(progress)), text)
+            }
+            None => return Ok(ControlFlow::Continue(text)),
+        };
+        // These formats have graphs, and no relative IRIs.
+        let graph = self.options.graph.clone().filter(|_| !self.options.keeps_default_graph);
+        let source = Arc::new(Source { graph, ..self.source(self.name(place)) });
+        Ok(ControlFlow::Break(Document { source, parser, directory: None }))
+    }
+
+    /// The parser of a file in a binary format, which has no encoding.
     fn records(
         &self,
         name: &'static str,
         layout: Box<dyn Layout>,
         bytes: Box<dyn Read + Send>,
-    ) -> Document {
+    ) -> Box<dyn Parser> {
         let bytes = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(bytes)));
         let budget = Budget::new(self.allowance.clone(), &self.options);
-        self.without_base(Box::new(Records::new(name, layout, Box::new(bytes), budget)))
+        Box::new(Records::new(name, layout, Box::new(bytes), budget))
     }
 
-    fn rdf_json(&self, text: Box<dyn Read + Send>) -> io::Result<Document> {
+    fn rdf_json(&self, text: Box<dyn Read + Send>) -> io::Result<Box<dyn Parser>> {
         let text = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(text)));
         let text = encoding::decoded(text, self.options.encoding, false)?;
-        Ok(self.without_base(Box::new(RdfJson::new(
-            text,
-            Budget::new(self.allowance.clone(), &self.options),
-        ))))
-    }
-
-    /// The document of a whole file, in a format that has graphs, and no relative IRIs.
-    fn without_base(&self, parser: Box<dyn Parser>) -> Document {
-        let graph = self.options.graph.clone().filter(|_| !self.options.keeps_default_graph);
-        Document {
-            source: Arc::new(Source { graph, ..self.source(self.file.clone()) }),
-            parser,
-            directory: None,
-        }
+        Ok(Box::new(RdfJson::new(text, Budget::new(self.allowance.clone(), &self.options))))
     }
 
     /// The source of the document that was taken last, as far as it does not depend on the format.
@@ -375,12 +385,16 @@ impl Documents {
             Ok(Unpacked::Text(text)) => text,
             Err(error) => return Err(self.failed(place, &error)),
         };
+        let text = match self.of_peer(place, text, PeerFormat::from_name(&extension))? {
+            ControlFlow::Break(document) => return Ok(Some(document)),
+            ControlFlow::Continue(text) => text,
+        };
         let (head, text) = self.head(text).map_err(|error| self.failed(place, &error))?;
         let format = match content::choose(&head, named, &extension) {
             Ok(format) if named.is_some() || matches!(Content::of(&head), Content::Rdf(_)) => {
                 format
             }
-            Err(refusal) if named.is_some() => {
+            Err(refusal) if named.is_some() || refusal.is_of_rdf() => {
                 return Err(failure(&name, refusal.message("give it its extension")));
             }
             _ => {

@@ -36,7 +36,6 @@ struct Inner {
     has_relative_iris: AtomicBool,
     is_only_context: AtomicBool,
     is_no_rdf: AtomicBool,
-    may_be_star: AtomicBool,
     prefixes: Mutex<BTreeMap<String, String>>,
     undefined_keys: Mutex<BTreeSet<String>>,
     warnings: Mutex<BTreeSet<String>>,
@@ -68,12 +67,15 @@ impl Progress {
     /// The first 10 things that were read as the standards say, but perhaps not as the author has
     /// meant them.
     pub fn warnings(&self) -> Vec<String> {
-        locked(&self.0.warnings).iter().cloned().collect()
-    }
-
-    /// Whether the file was read as RDF 1.2, but looks like RDF-star. A warning says so, too.
-    pub fn may_be_star(&self) -> bool {
-        self.0.may_be_star.load(Relaxed)
+        let keys = Vec::from_iter(self.ignored_keys().iter().map(|key| format!("{key:?}")));
+        let of_keys = (!keys.is_empty()).then(|| {
+            format!(
+                "keys and names that have no meaning in this JSON-LD were skipped with their \
+                 values: {}",
+                keys.join(", ")
+            )
+        });
+        of_keys.into_iter().chain(locked(&self.0.warnings).iter().cloned()).collect()
     }
 
     /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand
@@ -90,10 +92,6 @@ impl Progress {
     /// Whether the file was refused because it is something else, and not because it is damaged.
     pub(super) fn is_no_rdf(&self) -> bool {
         self.0.is_no_rdf.load(Relaxed)
-    }
-
-    pub(super) fn found_possible_star(&self) {
-        self.0.may_be_star.store(true, Relaxed);
     }
 
     pub(super) fn found_no_rdf(&self) {

@@ -293,7 +293,6 @@ impl Turtle {
             && star::repeats_a_triple(quads.iter())
         {
             self.progress.warn(star::MAY_BE_STAR.into());
-            self.progress.found_possible_star();
             self.may_be_star = false;
         }
     }

@@ -4,10 +4,13 @@ use super::nodes::{LogNodes, PROBE_EVERY};
 use super::round::{Next, Round};
 use super::{BETWEEN_ROUNDS, DIAL_TIMEOUT, RemoteLog, no_log_node, not_responding};
 use beam_wire::error::{CallError, Code, Retry};
-use beam_wire::ids::{Name, Version};
+use beam_wire::ids::Name;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::Call;
+use beam_wire::message::age::Tail;
 use beam_wire::message::log::{LogInfo, LogPlace, LogTail, Place};
 use beam_wire::message::request::TailRequest;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::quic::directory::NodeAddress;
 use beam_wire::quic::{Lane, Peer};
 use futures::StreamExt;
@@ -148,7 +151,7 @@ impl RemoteLog {
         &self,
         call: &TailRequest,
         deadline: Instant,
-    ) -> Result<Version, CallError> {
+    ) -> Result<Tail, CallError> {
         let mut reason = no_log_node();
         loop {
             match self.env.timeout_at(deadline, self.ask_round(call, deadline, &mut reason)).await {
@@ -168,7 +171,7 @@ impl RemoteLog {
         call: &TailRequest,
         deadline: Instant,
         reason: &mut CallError,
-    ) -> Option<Result<Version, CallError>> {
+    ) -> Option<Result<Tail, CallError>> {
         let (nodes, healthy) = self.in_order();
         let began = self.env.now();
         let elapsed = || self.env.now() - began;
@@ -183,9 +186,11 @@ impl RemoteLog {
                     if asked.is_empty() {
                         keep_better(reason, not_responding(node));
                     }
-                    asked.push(
-                        async move { (number, since, self.ask(node, call, reasons_by).await) },
-                    );
+                    let asking = async move {
+                        let peer = self.peer(node).await?;
+                        Ok(Tail::decode(&peer.ask_encoded(Encoded::of(call), reasons_by).await?)?)
+                    };
+                    asked.push(async move { (number, since, asking.await) });
                     continue;
                 }
                 Next::WaitUntil(at) => Some(began + at),
@@ -198,17 +203,17 @@ impl RemoteLog {
                     None => std::future::pending().await,
                 }
             };
-            let (number, since, answer) = tokio::select! { biased;
+            let (number, since, answer): (_, _, Result<Tail, CallError>) = tokio::select! { biased;
                 Some(answered) = asked.next() => answered,
                 () = slow => continue,
             };
             match answer {
-                Ok(version) => {
+                Ok(tail) => {
                     if call.tail.linearizable {
                         self.known().took(self.env.now() - since);
                     }
                     round.slower_than(number).for_each(|slower| self.eject(&nodes[slower].node));
-                    return Some(Ok(version));
+                    return Some(Ok(tail));
                 }
                 Err(e) if !e.is_retryable() => return Some(Err(e)),
                 Err(e) => {

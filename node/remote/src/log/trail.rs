@@ -48,6 +48,7 @@ impl Trail {
                 leader,
                 proposed,
                 format: None,
+                graphs: None,
             }
         })
     }

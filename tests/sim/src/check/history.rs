@@ -15,7 +15,7 @@ use super::past::Asked;
 use super::replay::Replay;
 use super::{Checker, Seen, Violation};
 use crate::recorder::Recorder;
-use crate::work::data::{self, Change, Query, Row};
+use crate::work::data::{self, Change, Quad, Query, Row};
 use beam_client::ChangeSet;
 use beam_wire::command::{Rejection, Verdict};
 use beam_wire::database::{DatabaseId, DatabaseName};
@@ -203,6 +203,9 @@ impl Check<'_> {
 
         let database = &replay.model.databases[&written.database];
         let number = written.inserts.iter().find_map(data::marked).filter(|_| !is_of_copy(step));
+        let restated = replay.restated.entry((written.database, index)).or_default();
+        let is_stored = |quad: &&Quad| database.facts.contains(*quad);
+        restated.extend(written.inserts.iter().filter(is_stored).cloned());
         let difference = Difference::of(&database.facts, written.deletes, written.inserts);
         let Some((number, Write { call, change, .. })) =
             number.and_then(|number| Some((number, self.history.writes.get(&number)?)))
@@ -220,6 +223,7 @@ impl Check<'_> {
             ));
         }
         let (deletes, inserts) = change.effect(number, &database.facts);
+        restated.extend(inserts.iter().filter(is_stored).cloned());
         let alone = Difference::of(&database.facts, deletes, inserts);
         if difference != alone {
             let text = format!(

@@ -74,10 +74,14 @@ impl Asked {
             Found::Reverted(_, Reverted { version: None, .. }) => return None,
             Found::Reverted(on_conflict, reverted) => {
                 let (revert, later) = differences[until..].split_last()?;
+                let database = replay.model.find(&self.call.database, self.until.index.0)?;
+                let between = (database, until as u64 + 1)..(database, steps.len() as u64);
+                let restated = replay.restated.range(between).flat_map(|(_, facts)| facts);
                 let is_right = self.is_revert(
                     revert,
                     &self.net(&differences[after..until]),
                     later,
+                    &restated.collect(),
                     *on_conflict,
                 );
                 (is_right, format!("{reverted:?} with {on_conflict:?} makes {revert:?}"))
@@ -131,19 +135,22 @@ impl Asked {
         })
     }
 
-    /// A revert undoes nothing else, leaves only values that were changed again, and touches none
+    /// A revert undoes nothing else, leaves only values that were written again, and touches none
     /// that conflict unless it is forced.
     fn is_revert(
         &self,
         revert: &Difference,
         undone: &Difference,
         later: &[Difference],
+        restated: &BTreeSet<&Quad>,
         on_conflict: OnConflict,
     ) -> bool {
         let property = |([subject, predicate, _], graph): &Quad| {
             (subject.clone(), predicate.clone(), graph.clone())
         };
-        let touched: BTreeSet<_> = later.iter().flat_map(Difference::quads).map(property).collect();
+        let kept = || undone.inserted.iter().filter(|quad| restated.contains(quad));
+        let touched: BTreeSet<_> =
+            later.iter().flat_map(Difference::quads).chain(kept()).map(property).collect();
         let is_of =
             |difference: &Difference, quad: &Quad| difference.quads().any(|own| own == quad);
         let net_later = self.net(later);
@@ -154,7 +161,8 @@ impl Asked {
             && revert.deleted.is_subset(&undone.inserted);
         let is_whole =
             undone.quads().all(|quad| is_of(revert, quad) || touched.contains(&property(quad)));
-        let spares_conflicts = revert.quads().all(|quad| !conflicts.contains(&property(quad)));
+        let spares_conflicts = revert.quads().all(|quad| !conflicts.contains(&property(quad)))
+            && kept().all(|quad| !revert.deleted.contains(quad));
         is_inverse && is_whole && (spares_conflicts || on_conflict == OnConflict::Force)
     }
 }

@@ -15,6 +15,8 @@ pub struct Replay {
     pub model: Model,
     /// For each database, what each entry from index 1 on has changed in it.
     differences: BTreeMap<DatabaseId, Vec<Difference>>,
+    /// The facts that the entry at an index has inserted although its database had them.
+    pub restated: BTreeMap<(DatabaseId, u64), Facts>,
     /// The index at which each write is committed.
     pub commits: BTreeMap<u64, u64>,
 }
@@ -22,7 +24,8 @@ pub struct Replay {
 impl Replay {
     pub fn new(steps: Vec<LogSlot>) -> Replay {
         let differences = [(DatabaseId::DEFAULT, Vec::new())].into();
-        Replay { steps, model: Model::new(), differences, commits: BTreeMap::new() }
+        let (restated, commits) = Default::default();
+        Replay { steps, model: Model::new(), differences, restated, commits }
     }
 
     /// Applies the entry at an index, which has changed nothing in the other databases.

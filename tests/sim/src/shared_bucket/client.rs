@@ -47,7 +47,7 @@ pub async fn start(cluster: &Rc<Cluster>) -> Result<Rc<RunningClient>> {
     let shared = &cluster.shared;
     let (sdk, found) = connect(cluster).await?;
     let latest =
-        shared.patiently(async || Ok(sdk.version_of(Position::Latest).await?.version)).await?;
+        shared.patiently(async || Ok(sdk.version_of(newest(&sdk).await?).await?.version)).await?;
     shared
         .recorder
         .note(&cluster.name, format!("serves version {latest} with the writes {found:?}"));
@@ -92,11 +92,19 @@ pub async fn connect(cluster: &Cluster) -> Result<(Client, Writes)> {
     Ok((sdk, database.with_context(|| format!("{} does not answer", cluster.name))?))
 }
 
+/// The newest position that a cluster serves: a fenced one has no latest version.
+pub async fn newest(sdk: &Client) -> Result<Position> {
+    match sdk.version_of(Position::Latest).await {
+        Err(error) if is_fence(&error) => Ok(Position::Recent),
+        latest => Ok(Position::AtLeast(latest?.version)),
+    }
+}
+
 /// Reads the database, which must be one that clients have made.
 async fn read(cluster: &Cluster, sdk: &Client) -> Result<Writes> {
     let mut database = Writes::new();
     for row in sdk
-        .query_all("SELECT ?number { <urn:database> <urn:has> ?number }", Position::Latest)
+        .query_all("SELECT ?number { <urn:database> <urn:has> ?number }", newest(sdk).await?)
         .await?
         .rows
     {

@@ -5,7 +5,7 @@ use super::{client, spawn};
 use crate::check::Checker;
 use anyhow::Result;
 use beam_client::{Builder, Client, ClientError, LoadOptions};
-use beam_wire::{Position, Term};
+use beam_wire::Term;
 use futures::channel::{mpsc, oneshot};
 use std::time::Duration;
 
@@ -46,7 +46,9 @@ impl OpenLoad {
             return Ok(());
         }
         let query = format!("SELECT ?fact {{ <{}> <urn:loads> ?fact }}", self.subject);
-        let read = async || Ok(self.sdk.query_all(&query, Position::Latest).await?.rows.len());
+        let read = async || {
+            Ok(self.sdk.query_all(&query, client::newest(&self.sdk).await?).await?.rows.len())
+        };
         let facts = cluster.shared.patiently(read).await?;
         if facts != 2 {
             let text = format!("a load of 2 facts has succeeded, and {} has {facts}", cluster.name);

@@ -121,7 +121,12 @@ impl Site {
     /// The number of writes that the database has, if it is exactly as after those.
     async fn writes(&self) -> Result<usize> {
         let query = "SELECT ?o { { ?s <urn:says> ?o } UNION { ?s <urn:is> ?o } }";
-        let rows = self.client.query_all(query, Position::Latest).await?.rows;
+        let rows = match self.client.query_all(query, Position::Latest).await {
+            Err(error) if error.to_string().contains("at the version `recent`") => {
+                self.client.query_all(query, Position::Recent).await?.rows
+            }
+            latest => latest?.rows,
+        };
         let found: BTreeSet<String> =
             rows.iter().flatten().flatten().map(|term| format!("{term:?}")).collect();
         let writes = rows.len().saturating_sub(1);

@@ -110,6 +110,7 @@ fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
         old.cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
         old.cluster.return_datacenter(&name("va")).await?;
         old.has(5).await?;
+        fails_with(old.client.version_of(beam_wire::Position::Latest).await, "is fenced")?;
         fails_with(old.write(1).await, "is fenced")?;
         fails_with(old.client.check_ready(ApiReady::Write).await, "is fenced")?;
         new.client.check_ready(ApiReady::Write).await?;

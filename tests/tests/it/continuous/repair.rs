@@ -126,7 +126,9 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
             .context("the drill has left a pin of its key")?;
 
         let last = site.write(2).await?;
-        back_up(&[7]).await?;
+        fails_with(back_up(&[7]).await, "--drop-keys")?;
+        let dropping = WriterOptions { drop_keys: true, ..WriterOptions::default() };
+        Box::pin(update(&env, &source, &with(&[7]), &dropping)).await?;
         let catalog = Catalog::of_backup(&env, &with(&[1]), None).await?;
         let verified = verify(&env, &with(&[1]), &catalog, |_, _| {}).await?;
         ensure!(verified.damage.is_empty() && verified.of_other_keys > 0, "{verified:?}");

@@ -1,6 +1,6 @@
 //! A standby answers from a bucket, and can be promoted.
 
-use super::{PATIENCE, Site, connect, single, small, story};
+use super::{PATIENCE, Site, connect, fails_with, single, small, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::Limit;
@@ -136,6 +136,7 @@ fn a_standby_restarts_without_its_bucket_and_knows_the_age_of_its_data() {
         site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
         site.has(25).await?;
         ensure!(site.age_of_data().await? >= age + seconds(20));
+        fails_with(site.client.version_of(Position::Latest).await, "does not advance")?;
         // `beam status` and the metrics ask for this, too.
         ensure!(
             site.env.timeout(seconds(5), site.client.past()).await.is_ok(),
@@ -144,7 +145,9 @@ fn a_standby_restarts_without_its_bucket_and_knows_the_age_of_its_data() {
 
         *site.store.objects() = late;
         site.store.fail(0);
-        site.has(28).await
+        site.has(28).await?;
+        let latest = async || Ok(site.client.version_of(Position::Latest).await);
+        eventually("the standby serves `latest`").sees(latest, Result::is_ok).await.map(drop)
     });
 }
 

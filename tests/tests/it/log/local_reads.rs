@@ -53,7 +53,8 @@ async fn write(cluster: &Cluster, client: &RemoteLog) -> (Version, u128) {
 }
 
 async fn read(cluster: &Cluster, client: &RemoteLog) -> (Version, u128) {
-    timed(cluster, client.tail_for_reads(cluster.deadline_in(5))).await
+    let (tail, took) = timed(cluster, client.tail_for_reads(cluster.deadline_in(5))).await;
+    (tail.reply, took)
 }
 
 fn set_round_trip(cluster: &Cluster, [one, other]: [&str; 2], round_trip_ms: u64) {

@@ -249,37 +249,83 @@ fn a_write_during_a_small_revert_is_never_given_a_second_value() {
 }
 
 #[test]
-fn a_large_revert_reports_the_conflicts_that_came_just_before_its_commit() {
+fn facts_that_were_stated_again_conflict() {
     run(
         Sizes::default(),
         |_| {},
         async |_cluster, client| {
-            write_many(&client).await?;
-            let dropped = update(&client, "DROP ALL").await?;
-            let (versions, is_over) = (std::cell::RefCell::new(Vec::new()), Cell::new(false));
-            let writing = async {
-                for number in (0..800).take_while(|_| !is_over.get()) {
-                    let version =
-                        update(&client, &format!("INSERT DATA {{ :s{number} :says 1 }}")).await?;
-                    versions.borrow_mut().push(version);
-                }
-                Ok(())
-            };
-            let reverting = async {
-                let reverted = client.revert(&of(dropped, dropped, OnConflict::Force), drop).await;
-                is_over.set(true);
-                anyhow::Ok(reverted?)
-            };
-            let ((), reverted) = futures::try_join!(writing, reverting)?;
-            let earlier = versions
-                .borrow()
-                .iter()
-                .filter(|version| Some(**version) < reverted.version)
-                .count();
-            ensure!(
-                reverted.conflicts == earlier as u64 && reverted.late_conflicts > 0,
-                "{earlier} writes, and {reverted:?}"
-            );
+            let many = String::from_iter((0..9000).map(|n| format!(":other :p {n} . ")));
+            let statements = [
+                "INSERT DATA { :a :p 1 }".to_owned(),
+                "DELETE DATA { :a :p 1 } ; INSERT DATA { :a :p 1 }".to_owned(),
+                "CLEAR DEFAULT ; INSERT DATA { :a :p 1, 2 . :b :p 1 }".to_owned(),
+                format!("INSERT DATA {{ GRAPH :g {{ {many} }} :a :p 1 }}"),
+            ];
+            for (statement, restated) in statements.iter().zip([1, 1, 3, 1]) {
+                update(&client, "DROP ALL").await?;
+                let first = update(&client, "INSERT DATA { :a :p 1, 2 . :b :p 1 }").await?;
+                let again = update(&client, statement).await?;
+                let revert =
+                    async |on_conflict| client.revert(&of(first, first, on_conflict), drop).await;
+
+                let refused = revert(OnConflict::Refuse).await?;
+                assert_eq!(summary(&refused), (false, 0, 0, restated), "{statement:.60}");
+                ensure!(refused.listed.iter().all(|(version, _)| *version == again));
+                assert_eq!(revert(OnConflict::Skip).await?.deleted, 3 - restated);
+                ensure!(values(&client).await?.contains("a=1"));
+                assert_eq!(revert(OnConflict::Force).await?.deleted, restated);
+                assert_eq!(values(&client).await?, "");
+            }
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn transactions_are_undone_one_by_one_because_a_revert_states_nothing() {
+    run(
+        Sizes::default(),
+        |_| {},
+        async |_cluster, client| {
+            let mut versions = Vec::new();
+            for statement in [
+                "INSERT DATA { :a :p 1 }",
+                "DELETE DATA { :a :p 1 } ; INSERT DATA { :a :p 2 }",
+                "CLEAR DEFAULT ; INSERT DATA { :a :p 3 }",
+            ] {
+                versions.push(update(&client, statement).await?);
+            }
+            for (version, left) in versions.into_iter().rev().zip(["a=2", "a=1", ""]) {
+                client.revert(&of(version, version, OnConflict::Refuse), drop).await?;
+                assert_eq!(values(&client).await?, left);
+            }
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn a_write_just_before_the_commit_refuses_a_large_revert() {
+    run(
+        Sizes::default().with(Size::ReadPaths, 16),
+        |_| {},
+        async |_cluster, client| {
+            let many = String::from_iter((0..300).map(|n| format!(":s{n} :age {n} . ")));
+            let mut outcomes = [0, 0];
+            for delay_ms in (0..400).step_by(20) {
+                update(&client, &format!("DROP ALL ; INSERT DATA {{ {many} }}")).await?;
+                let dropped = update(&client, "DROP ALL").await?;
+                let writing = async {
+                    client.env().sleep(Duration::from_millis(delay_ms)).await;
+                    update(&client, "INSERT DATA { :s7 :age 1000 }").await
+                };
+                let revert = of(dropped, dropped, OnConflict::Refuse);
+                let (written, reverted) =
+                    futures::try_join!(writing, async { Ok(client.revert(&revert, drop).await?) })?;
+                ensure!(reverted.version.is_none_or(|version| version < written), "{delay_ms} ms");
+                outcomes[usize::from(reverted.version.is_some())] += 1;
+            }
+            ensure!(outcomes.iter().all(|count| *count > 0), "refused and committed: {outcomes:?}");
             Ok(())
         },
     );

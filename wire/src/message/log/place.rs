@@ -69,18 +69,22 @@ pub struct Place {
     /// The command format in force there. It is all that a view knows of its log if an older
     /// release has written it.
     pub format: Option<u16>,
+    /// A hash of the graphs that a change feed has had. Only clients know it, and only the text of
+    /// a place has it.
+    #[serde(skip)]
+    pub graphs: Option<u64>,
 }
 
 impl Place {
     /// The place of a reader that knows nothing but a version.
     pub fn of(version: Version) -> Place {
-        Place { log: None, version, leader: None, proposed: None, format: None }
+        Place { log: None, version, leader: None, proposed: None, format: None, graphs: None }
     }
 }
 
 /// The place as one word that needs no escaping in a URL or a shell: its version, log, leader and
 /// proposal, joined by `_`. Parts that are unknown are empty. The command format is omitted,
-/// because only views use it.
+/// because only views use it. The hash of the graphs is a fifth part, if there is one.
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}_", self.version)?;
@@ -95,7 +99,7 @@ impl fmt::Display for Place {
         if let Some(Proposed { index, boot, sequence }) = self.proposed {
             write!(f, "{:x}.{boot:x}.{sequence:x}", index.0)?;
         }
-        Ok(())
+        self.graphs.map_or(Ok(()), |graphs| write!(f, "_{graphs:x}"))
     }
 }
 
@@ -113,7 +117,9 @@ impl FromStr for Place {
 }
 
 fn parse_place(text: &str) -> Option<Place> {
-    let [version, log, leader, proposed] = Vec::from_iter(text.splitn(5, '_')).try_into().ok()?;
+    let mut parts = text.splitn(5, '_');
+    let [version, log, leader, proposed, graphs] = std::array::from_fn(|_| parts.next());
+    let [version, log, leader, proposed] = [version?, log?, leader?, proposed?];
     let [epoch, index] = numbers(version, 10)??;
     Some(Place {
         version: Version { epoch: Epoch(epoch), index: LogIndex(index) },
@@ -125,6 +131,7 @@ fn parse_place(text: &str) -> Option<Place> {
             sequence,
         }),
         format: None,
+        graphs: graphs.map(|hash| u64::from_str_radix(hash, 16)).transpose().ok()?,
     })
 }
 

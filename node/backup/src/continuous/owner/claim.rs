@@ -5,7 +5,7 @@ use super::continuity::{Continuation, check_history, objection, refused, standin
 use crate::bucket::Bucket;
 use crate::continuous::catalog::{Catalog, EpochRecord, RecordNotes, Span};
 use crate::continuous::chunks::Author;
-use crate::continuous::keys::warn_of_dropped_keys;
+use crate::continuous::keys::check_keeps_keys;
 use crate::continuous::names::{
     ChunkName, EntryHash, OWNER, SignName, claim_object, claim_of, epoch_object,
 };
@@ -41,6 +41,8 @@ pub(in crate::continuous) struct Claimant {
     pub follower: Option<u64>,
     /// An admin wants this cluster to own the backup. This holds for one claim.
     pub takes_over: bool,
+    /// The writer may lack keys that the last one had.
+    pub drops_keys: bool,
     /// The last sign of an owner that has not answered.
     pub silent: Option<SignName>,
 }
@@ -66,6 +68,9 @@ impl Claimant {
     /// that expects the backup.
     pub async fn claim(&mut self, catalog: &mut Catalog) -> Result<Claim> {
         catalog.refresh(&self.env, &self.bucket).await?;
+        if !self.drops_keys {
+            check_keeps_keys(&self.bucket, catalog)?;
+        }
         let mut cluster = self.ask_cluster().await?;
         if self.follower.is_some() {
             // What is left of a lost cluster must not keep its successor from the backup.
@@ -202,7 +207,6 @@ impl Claimant {
         continuation: Continuation,
     ) -> Result<Claim> {
         let Claimant { env, bucket, .. } = self;
-        warn_of_dropped_keys(bucket, catalog);
         let (record, notes) = self.record(catalog, &cluster, continuation);
         let epoch = record.epoch();
         let continuation = with_unconfirmed_chunk(catalog, &cluster, continuation).await?;

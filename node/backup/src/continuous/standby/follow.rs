@@ -272,8 +272,8 @@ impl Follower<'_> {
 
     fn refusal(&self, head: &Head, what: &str) -> ContinuousError {
         ContinuousError::NotRestorable(format!(
-            "{} {what}. The standby keeps its data of version {}, which `beam export` can save. \
-             {START_AGAIN}",
+            "{} {what}. The standby keeps its data of version {}, which `beam export --at \
+             recent` can save. {START_AGAIN}",
             self.log.bucket.url(),
             head.version()
         ))

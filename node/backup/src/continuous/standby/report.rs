@@ -3,10 +3,11 @@
 use super::StandbyLog;
 use super::serve::RAFT_ID;
 use beam_log::types::LogNode;
-use beam_wire::Timestamp;
+use beam_wire::message::age::Behind;
 use beam_wire::message::backup::{BackupReport, BackupStatus, Backups, Period};
 use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member};
 use beam_wire::time::display_duration;
+use beam_wire::{Timestamp, Version};
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -76,6 +77,21 @@ impl StandbyLog {
         Backups {
             backups: vec![BackupStatus { report, age: Duration::ZERO, drill: None }],
             committed: head.map(|head| head.version()),
+        }
+    }
+
+    /// How old a version is; without one, the data that the views have now.
+    pub(super) fn behind(&self, version: Option<Version>) -> Behind {
+        let (head, is_listed) =
+            self.state.read(|state| (state.head.clone(), state.point.is_some()));
+        let complete_at = head
+            .as_ref()
+            .and_then(|head| head.complete_at(version.or_else(|| self.applied(head))?));
+        let unlisted = || (!is_listed).then(|| format!("it has yet to read {}", self.bucket.url()));
+        let is_at_goal = head.is_some_and(|head| head.is_goal);
+        Behind::Standby {
+            age: complete_at.map(|time| Timestamp::from_unix(self.env.unix_time()).since(time)),
+            stopped: if is_at_goal { None } else { self.problem().or_else(unlisted) },
         }
     }
 

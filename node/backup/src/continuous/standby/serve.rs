@@ -9,12 +9,14 @@ use crate::continuous::catalog::{Point, Run, Timeline};
 use crate::continuous::chunks::{self, ChunkReader};
 use beam_wire::command::Stamp;
 use beam_wire::message::Kind;
+use beam_wire::message::age::Tail;
 use beam_wire::message::log::{
     CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow,
-    LogInfo, LogPlace, LogProve, LogProveReply, LogStamps, LogStatus, LogTail, Place, Stamps,
-    Standing, shared_up_to,
+    LogInfo, LogPlace, LogProve, LogProveReply, LogStamps, LogStatus, Place, Stamps, Standing,
+    shared_up_to,
 };
 use beam_wire::message::ownership::LogBackupDetails;
+use beam_wire::message::request::TailRequest;
 use beam_wire::previous_release::STANDBY;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, LogIndex, Problem, Version};
@@ -39,7 +41,14 @@ impl StandbyLog {
     async fn answer(&self, call: Incoming) -> Result<(), CallError> {
         match call.kind {
             Kind::LogFollow => Box::pin(self.stream(call.open()?)).await,
-            Kind::LogTail => call.open::<LogTail>()?.reply(&self.tail().await?).await,
+            Kind::LogTail => {
+                let mut call: Handle<TailRequest> = call.open()?;
+                let reply = self.tail().await?;
+                let TailRequest { tail, options } = &call.request;
+                let notice =
+                    options.notices.then(|| self.behind(tail.linearizable.then_some(reply)));
+                call.reply_encoded(&Tail { reply, notice }.encode()).await
+            }
             Kind::LogInfo => call.open::<LogInfo>()?.reply(&self.status().info).await,
             Kind::LogStatus => call.open::<LogStatus>()?.reply(&self.status()).await,
             Kind::LogBackupDetails => {

@@ -2,10 +2,10 @@
 
 use crate::exit::ExitCode;
 use crate::options::database::DatabaseArg;
-use crate::output::logging::note;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::DatabaseName;
 use beam_web::is_loopback;
+use clap::builder::BoolishValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use reqwest::Certificate;
@@ -45,6 +45,9 @@ pub struct GatewayArgs {
     /// Trust only the certificates in this PEM file, such as that of a private authority
     #[arg(long, env = "BEAM_TLS_CA", value_name = "FILE")]
     tls_ca: Option<PathBuf>,
+    /// Send a token over http:// to another machine, where the network can read it
+    #[arg(long, env = "BEAM_ALLOW_UNENCRYPTED", value_parser = BoolishValueParser::new())]
+    allow_unencrypted: bool,
 }
 
 /// A gateway, and how the client and the gateway know each other.
@@ -57,11 +60,15 @@ pub struct GatewayAddress {
 }
 
 impl GatewayArgs {
+    pub fn allows_unencrypted(&self) -> bool {
+        self.allow_unencrypted
+    }
+
     /// The gateway to use; none if the command is to talk to the nodes. Options on the command line
     /// take precedence over variables. `need_nodes` are the options of the command that are refused
     /// with a gateway.
     pub fn address(self, given: &Given, need_nodes: &[&str]) -> Result<Option<GatewayAddress>> {
-        let Given { options: given, database } = given;
+        let Given { options: given, database, .. } = given;
         let first_of =
             |options: &[&str]| given.iter().find(|option| options.contains(&option.as_str()));
         let is_url_given = first_of(&["url"]).is_some();
@@ -99,13 +106,23 @@ impl GatewayArgs {
         let token = token(self.token, self.token_file.as_deref())?;
         let authorities =
             self.tls_ca.as_deref().map(|file| authorities(file, "--tls-ca")).transpose()?;
-        if token.is_some() && url.scheme() == "http" && !is_loopback(&url) {
-            note(format_args!(
-                "warning: the token travels to {url} without encryption: use https://"
-            ));
+        if token.is_some() && !self.allow_unencrypted {
+            check_is_private(&url)?;
         }
         Ok(Some(GatewayAddress { url, token, authorities }))
     }
+}
+
+/// Refuses a URL on whose way others could read a secret.
+pub fn check_is_private(url: &Url) -> Result<()> {
+    if url.scheme() == "https" || is_loopback(url) {
+        return Ok(());
+    }
+    Err(usage(format!(
+        "the token or password would travel to {} without encryption: use https://, or add \
+         --allow-unencrypted if you trust the network",
+        url.origin().ascii_serialization()
+    )))
 }
 
 /// What the user has told a command.
@@ -115,12 +132,14 @@ pub struct Given {
     options: Vec<String>,
     /// The database of `--database`, or of its variable.
     database: Option<DatabaseName>,
+    /// The command reaches only nodes, and would use the database `default` there.
+    uses_default_of_nodes: bool,
 }
 
 impl Given {
     /// Reads that from the command line.
-    pub fn of(beam: &Command, matches: &ArgMatches) -> Given {
-        let Some((name, matches)) = matches.subcommand() else { return Given::default() };
+    pub fn of(beam: &Command, all: &ArgMatches) -> Given {
+        let Some((name, matches)) = all.subcommand() else { return Given::default() };
         let arguments = beam.find_subcommand(name).into_iter().flat_map(Command::get_arguments);
         let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
         let is_known = |id: &str| matches.try_contains_id(id).is_ok();
@@ -131,8 +150,38 @@ impl Given {
 
         let database = is_known("database")
             .then(|| DatabaseArg::from_arg_matches(matches).expect("clap has parsed it"));
-        Given { options, database: database.and_then(|database| database.given()) }
+        Given {
+            options,
+            database: database.and_then(|database| database.given()),
+            uses_default_of_nodes: uses_default_of_nodes(beam, all),
+        }
     }
+
+    /// Fails if the command would ignore the database that `BEAM_URL` names.
+    pub fn check_database(&self) -> Result<()> {
+        let url = std::env::var("BEAM_URL").ok().and_then(|text| base_url(&text).ok());
+        match url.as_ref().and_then(|url| database_in(url.path())) {
+            Some(name)
+                if self.uses_default_of_nodes && name != DatabaseName::default().as_str() =>
+            {
+                Err(usage(format!(
+                    "BEAM_URL names the database `{name}`, but this command does not use a \
+                     gateway: name its database with --database"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn uses_default_of_nodes(command: &Command, matches: &ArgMatches) -> bool {
+    if let Some((name, below)) = matches.subcommand() {
+        return command.find_subcommand(name).is_some_and(|own| uses_default_of_nodes(own, below));
+    }
+    let has_variable = |name: &str| {
+        command.get_arguments().any(|argument| argument.get_env().is_some_and(|own| own == name))
+    };
+    has_variable("BEAM_DATABASE") && !has_variable("BEAM_URL") && !matches.contains_id("database")
 }
 
 fn usage(why: String) -> anyhow::Error {

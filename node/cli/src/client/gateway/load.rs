@@ -35,7 +35,7 @@ async fn send(gateway: &Gateway, mut job: Job, key: String) -> Result<Summary> {
     // Reading a file or a pipe may block, and Ctrl-C must still be noticed.
     let (runtime, sender) = (Handle::current(), gateway.clone());
     let send_all = move || {
-        let numbers = Numbers::random(&job.files, sender.env());
+        let numbers = Numbers::new(&job, sender.env());
         let sent = runtime.block_on(async {
             whole::send(&job, &numbers, Upload::new(&sender, &key, &job)?).await
         });

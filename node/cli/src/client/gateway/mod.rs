@@ -16,7 +16,7 @@ mod results;
 mod statements;
 mod upload;
 
-pub use address::{GatewayArgs, Given, authorities};
+pub use address::{GatewayArgs, Given, authorities, check_is_private};
 pub use requests::Gateway;
 
 use address::GatewayAddress;

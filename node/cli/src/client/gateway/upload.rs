@@ -70,7 +70,7 @@ impl<'a> Upload<'a> {
             (Mode::Replace(_), None) => (Method::PUT, ("default", "")),
             (Mode::Replace(_), Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
         };
-        let mut url = gateway.url("store", &[parameter]);
+        let mut url = gateway.url("store", &[parameter, ("blank-nodes", "keep")]);
         url.query_pairs_mut().extend_pairs(odd_terms::parameter(options.odd_terms));
         for path in &job.files {
             if url.as_str().len() < URL_BYTES_MAX {

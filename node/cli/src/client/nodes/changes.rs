@@ -59,7 +59,7 @@ pub async fn print(client: &Client, feed: &Feed, output: &mut ChangeOutput) -> R
 /// Adds what to do if the feed cannot continue at its place.
 fn explain(error: ClientError) -> anyhow::Error {
     match error.code() {
-        Some(Code::TooOld | Code::WrongEpoch) => {
+        Some(Code::TooOld | Code::WrongEpoch | Code::Conflict) => {
             anyhow::anyhow!("{error}. To copy the database again, begin with `--after start`")
         }
         _ => error.into(),

@@ -25,9 +25,9 @@ use beam_load::plural::count;
 use beam_rdf::write::patch::PatchWriter;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
+use beam_wire::message::age::{Behind, Tail};
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::{EpochStart, LogProve, shared_up_to};
-use beam_wire::message::ownership::RefusalKind;
 use beam_wire::{Code, Epoch, LogIndex, Term, Version};
 use saved::{Change, Fate};
 use std::fmt;
@@ -43,7 +43,8 @@ pub struct Args {
     /// The URL of the backup that the successor continues; by default the one that this cluster
     /// knows
     url: Option<String>,
-    /// The last version that both sites have, such as 1.4711, if the backup cannot show it
+    /// The last version that both sites have, such as 1.4711, if the backup cannot show it. Stop
+    /// the applications first, unless this cluster is fenced
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "url")]
     since: Option<When>,
     /// Save the changes of all databases in this new directory, for `beam backup apply`
@@ -60,9 +61,9 @@ pub struct Args {
 pub async fn run(args: Args) -> Result<()> {
     let export = async |client: &Client| {
         let (log, env) = args.connection.open_log().await?;
-        warn_unless_fenced(&env, &log).await?;
-        let (_, epochs) = log.epochs(env.now() + args.connection.limit()).await?;
-        let newest = client.named_version(When::Latest).await?;
+        let deadline = env.now() + args.connection.limit();
+        let (_, epochs) = log.epochs(deadline).await?;
+        let Tail { reply: newest, notice } = log.noticed_tail(true, deadline).await?;
         let fork = match args.since {
             Some(When::Index(epoch, index)) => {
                 Version { epoch: epoch.unwrap_or(newest.epoch), index }
@@ -70,6 +71,11 @@ pub async fn run(args: Args) -> Result<()> {
             Some(since) => client.named_version(since).await?,
             None => {
                 let fork = find_fork(&args, &env, &log, &epochs).await?;
+                ensure!(
+                    matches!(notice, Some(Behind::Fenced(_))),
+                    "this cluster is not fenced, so it may still take writes that the patch would \
+                     lack: start its backup agent, or stop its applications and add --since {fork}"
+                );
                 // A site that returns with older disks may not even have the fork.
                 Version { index: fork.index.min(newest.index), ..fork }
             }
@@ -97,9 +103,13 @@ pub async fn run(args: Args) -> Result<()> {
 
         let name = args.database.name();
         let database = catalog.find(&name, newest.index).ok_or_else(|| name.not_found())?;
-        notes(&changes, &name).for_each(|note| {
-            eprintln!("warning: {note}. `--into DIR` saves the changes of all databases")
-        });
+        let notes = Vec::from_iter(notes(&changes, &name));
+        ensure!(
+            notes.is_empty() || args.database.given().is_some(),
+            "{}. Save the changes of all databases with --into DIR, or name one with --database",
+            notes.join(". ")
+        );
+        notes.iter().for_each(|note| eprintln!("{note}"));
         let out = BufWriter::new(std::io::stdout().lock());
         let counts =
             write_patch(&client.database(name.as_str()), database.created, fork, newest, out).await;
@@ -110,20 +120,6 @@ pub async fn run(args: Args) -> Result<()> {
         Ok(())
     };
     args.connection.with_client(export).await
-}
-
-async fn warn_unless_fenced(env: &Env, log: &RemoteLog) -> Result<()> {
-    let backups = log.backup_details(env.now() + ANSWER_WITHIN).await?.backups;
-    if !backups
-        .iter()
-        .flat_map(|backup| &backup.refusal)
-        .any(|refusal| refusal.kind == RefusalKind::Fenced)
-    {
-        eprintln!(
-            "warning: this cluster is not fenced, so it may still take writes that the patch lacks"
-        );
-    }
-    Ok(())
 }
 
 /// The newest version that both this cluster and the current epoch of its backup have.

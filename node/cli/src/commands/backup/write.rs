@@ -54,6 +54,7 @@ pub async fn write(args: Args) -> Result<()> {
         drill: args.drill_every.map(|every| (every, args.scratch.scratch())),
         reupload_after: args.reupload_after,
         take_over: args.take_over,
+        drop_keys: args.drop_keys,
         ..WriterOptions::default()
     };
 

@@ -13,12 +13,13 @@ use crate::output::logging::note;
 use crate::process::signals::StopSignals;
 use anyhow::{Result, ensure};
 use beam_backup::bucket::Bucket;
-use beam_client::{Client, Copied, CopyOptions, DatabaseName, Term, Version, When};
+use beam_client::{Client, Copied, CopyOptions, DatabaseName, SETTINGS_GRAPH, Term, Version, When};
 use beam_load::plural::count;
 use futures::future::FutureExt;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
+use std::cell::Cell;
 use tokio::sync::oneshot;
 
 const NOTHING_COPIED: &str = "interrupted; nothing was copied";
@@ -37,6 +38,9 @@ pub struct Args {
     /// If the target exists, delete all its facts, settings and shapes in the same transaction
     #[arg(long)]
     replace: bool,
+    /// Let --replace empty the target if the source has no data
+    #[arg(long, requires = "replace")]
+    allow_empty: bool,
     #[command(flatten)]
     backup: FromBackup,
     #[command(flatten)]
@@ -145,7 +149,17 @@ async fn write(
     let style = ProgressStyle::with_template("{spinner} copying: {human_pos} facts so far")
         .expect("it is valid");
     let bar = ProgressBar::new_spinner().with_style(style);
-    let facts = facts.inspect_ok(|_| bar.inc(1)).take_until(stopped.clone()).chain(interruption);
+    let may_commit = Cell::new(!replaces || args.allow_empty);
+    let facts = facts.inspect_ok(|(_, graph)| {
+        bar.inc(1);
+        let is_setting = matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
+        may_commit.set(may_commit.get() || !is_setting);
+    });
+    let emptiness = stream::once(async { may_commit.get() }).filter_map(async |may_commit| {
+        let why = "the source has no facts, and would empty the target: add --allow-empty";
+        (!may_commit).then(|| Err(anyhow::anyhow!("{why}. Nothing was copied")))
+    });
+    let facts = facts.take_until(stopped.clone()).chain(interruption).chain(emptiness);
 
     let options = CopyOptions::default().replace(replaces);
     let waiting = async {

@@ -181,7 +181,7 @@ pub async fn run(client: &Client, mut job: Job, report: Report) -> Result<()> {
 fn add_files(client: &Client, job: &Job, facts: &mut Facts) -> Result<InFiles> {
     let Job { files, reading, observer, .. } = job;
     let options = &reading.options;
-    let numbers = Numbers::new(files, options, client.env());
+    let numbers = Numbers::new(job, client.env());
     let mut has_shapes = false;
     for path in files {
         for quad in options.open(path, numbers.of(path))? {

@@ -31,6 +31,9 @@ pub struct State {
     /// The canonical path of the database's folder.
     #[serde(skip)]
     root: PathBuf,
+    /// [`Source::graph`] of this start.
+    #[serde(skip)]
+    pub graph: String,
     /// The database was created by `beam serve`, and does not have its first settings yet.
     pub is_new: bool,
     loaded: Vec<Source>,
@@ -50,6 +53,9 @@ pub struct Source {
     bytes: u64,
     modified: Option<SystemTime>,
     blake3: String,
+    /// The graph that it was to be loaded into, as the user has named it; empty for none.
+    #[serde(default)]
+    graph: Option<String>,
 }
 
 impl State {
@@ -150,9 +156,16 @@ impl State {
         for file in files {
             let name = self.name_of(&file);
             let before = by_name.get(&name).copied();
-            let now = Source::read(&file, name, before)
+            let now = Source::read(&file, name, before, &self.graph)
                 .with_context(|| format!("cannot load {}", file.display()))?;
-            if !contents.contains(&now.blake3) {
+            let is_loaded = match before {
+                Some(before) => {
+                    before.blake3 == now.blake3
+                        && before.graph.as_ref().is_none_or(|graph| *graph == self.graph)
+                }
+                None => contents.contains(&now.blake3),
+            };
+            if !is_loaded {
                 new.push((file, now));
             }
         }
@@ -202,7 +215,7 @@ impl State {
 
 impl Source {
     /// The content is not read if size and time are as `before`.
-    fn read(file: &Path, name: String, before: Option<&Source>) -> Result<Source> {
+    fn read(file: &Path, name: String, before: Option<&Source>, graph: &str) -> Result<Source> {
         let metadata = fs::metadata(file)?;
         ensure!(
             metadata.is_file(),
@@ -219,7 +232,7 @@ impl Source {
             Some(before) => before.blake3.clone(),
             None => blake3::Hasher::new().update_reader(File::open(file)?)?.finalize().to_string(),
         };
-        Ok(Source { name, bytes, modified, blake3 })
+        Ok(Source { name, bytes, modified, blake3, graph: Some(graph.to_owned()) })
     }
 }
 

@@ -2,12 +2,11 @@
 //! prefix.
 
 use crate::client::connection::Connection;
-use crate::exit::causes;
 use crate::options::iri::{GraphUse, IriOption, iri_of};
-use crate::output::logging::note;
 use crate::process::threads::runtime;
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Client, DEFAULT_GRAPH, Position, UNION_GRAPH};
+use beam_rdf::prefixes::Prefixes;
 use beam_wire::DatabaseName;
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet};
 use std::path::PathBuf;
@@ -55,11 +54,13 @@ impl Cluster {
         let client = match self.open(database).await {
             Ok(client) => client,
             Err(error) => {
-                let why = causes(&error);
-                note(format_args!(
-                    "warning: prefixes are not expanded, because the database cannot be asked: \
-                     {why}"
-                ));
+                let is_whole = |graph: &IriOption| graph.check_prefix(&Prefixes::default()).is_ok();
+                if !graphs.iter().all(is_whole) {
+                    return Err(error.context(
+                        "cannot ask the database for its prefixes: write whole IRIs in angle \
+                         brackets",
+                    ));
+                }
                 return as_written();
             }
         };

@@ -72,6 +72,12 @@ impl Holder {
                 "every account of that provider would get these rights: choose some with --claim, \
                  or add --all-accounts"
             );
+            let names_client = issuer.claims.iter().any(|claim| claim.pointer == "/azp");
+            ensure!(
+                all_accounts || names_client || issuer.audience != "account",
+                "Keycloak gives the audience `account` to the tokens of all its clients: add an \
+                 audience mapper for Beam, or name one client with --claim /azp=ID"
+            );
             Credential::Issuer(issuer)
         } else {
             let env = async { anyhow::Ok(Env::real(Arc::new(Resolver::new(&[])?))) };

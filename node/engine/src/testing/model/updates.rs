@@ -9,12 +9,22 @@ use std::collections::HashSet;
 /// Later requests would take too long with more facts.
 const FACTS_MAX: usize = 900;
 
+/// What an update has asked for, so far.
+#[derive(Default)]
+struct Wishes {
+    /// The facts of the default graph that it has deleted without naming a graph.
+    gone: HashSet<Quad>,
+    inserted: HashSet<Quad>,
+    has_transfers: bool,
+}
+
 impl Model {
     /// The database after an update.
     pub fn updated(&self, text: &str) -> Result<Model> {
         let update = beam_sparql::parse_update(&format!("{PREFIX} {text}"), &Default::default())
             .expect(text);
         let mut model = self.clone();
+        let mut wishes = Wishes::default();
         let mut operations = update.operations.iter();
         while let Some(operation) = operations.next() {
             if let Operation::Require { graphs, skips } = operation
@@ -23,12 +33,45 @@ impl Model {
                 skips.ok_or(Failure::Refused)?;
                 operations.next();
             }
-            model.apply(operation)?;
+            model.apply(operation, &mut wishes)?;
             if model.quads.len() > FACTS_MAX {
                 return Err(Failure::TooLarge);
             }
         }
+        if model.is_union && model.keeps_deleted_triple(&wishes) {
+            return Err(if wishes.has_transfers {
+                Failure::Undetermined
+            } else {
+                Failure::Refused
+            });
+        }
         Ok(model)
+    }
+
+    /// Whether a named graph still has a triple that should be gone, and was not inserted again.
+    fn keeps_deleted_triple(&self, wishes: &Wishes) -> bool {
+        let is_inserted = |quad: &Quad| wishes.inserted.contains(quad) && self.quads.contains(quad);
+        self.quads.iter().filter(|quad| !quad.graph_name.is_default_graph()).any(|quad| {
+            let twin = Quad { graph_name: GraphName::DefaultGraph, ..quad.clone() };
+            wishes.gone.contains(&twin) && !is_inserted(quad) && !is_inserted(&twin)
+        })
+    }
+
+    fn modify(
+        &mut self,
+        delete: &[Quads],
+        insert: &[Quads],
+        rows: &[Row<'_>],
+        wishes: &mut Wishes,
+    ) {
+        let facts = |template| Vec::from_iter(rows.iter().flat_map(|row| quads(template, row)));
+        for part in delete.chunks(1).filter(|part| part[0].graph.is_none()) {
+            wishes.gone.extend(facts(part));
+        }
+        self.delete(facts(delete));
+        let inserted = facts(insert);
+        wishes.inserted.extend(inserted.iter().cloned());
+        self.insert(inserted);
     }
 
     pub fn insert(&mut self, quads: Vec<Quad>) {
@@ -52,15 +95,14 @@ impl Model {
         self.quads.retain(|quad| !deleted.contains(quad));
     }
 
-    fn apply(&mut self, operation: &Operation) -> Result<()> {
+    fn apply(&mut self, operation: &Operation, wishes: &mut Wishes) -> Result<()> {
         match operation {
             Operation::Require { .. } => {}
-            Operation::InsertData(data) => self.insert(quads(data, &Row::new())),
-            Operation::DeleteData(data) => self.delete(quads(data, &Row::new())),
+            Operation::InsertData(data) => self.modify(&[], data, &[Row::new()], wishes),
+            Operation::DeleteData(data) => self.modify(data, &[], &[Row::new()], wishes),
             Operation::Modify(modify) => {
                 let rows = self.solutions(&modify.pattern, modify.using.as_ref())?;
-                self.delete(rows.iter().flat_map(|row| quads(&modify.delete, row)).collect());
-                self.insert(rows.iter().flat_map(|row| quads(&modify.insert, row)).collect());
+                self.modify(&modify.delete, &modify.insert, &rows, wishes);
             }
             Operation::Clear(Graphs::One(graph)) => self.clear(&graph.clone().into()),
             Operation::Clear(Graphs::Default) => self.clear(&GraphName::DefaultGraph),
@@ -76,6 +118,7 @@ impl Model {
             }
             Operation::Transfer { from, to, .. } if from == to => {}
             Operation::Transfer { kind, from, to } => {
+                wishes.has_transfers = true;
                 let [from, to] = [from, to]
                     .map(|name| name.clone().map_or(GraphName::DefaultGraph, GraphName::from));
                 if *kind != Transfer::Add {

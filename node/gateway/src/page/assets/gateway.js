@@ -30,8 +30,7 @@ import { askForToken, renewToken, token } from "./token.js";
  * @property {number} deleted
  * @property {{graph: string, changes: number}[] | null} not_undone the changes of shapes and settings that stay
  * @property {number} conflicts
- * @property {number} late_conflicts those of the conflicts that came after the last check, and count as forced
- * @property {import("./difference.js").Change[]} listed_conflicts the first ones, with the late ones before the others
+ * @property {import("./difference.js").Change[]} listed_conflicts the first ones
  */
 
 /** Of one response: some 30,000 rows of three IRIs, which parse without a noticeable pause. */
@@ -127,12 +126,13 @@ export async function emptiedBy(text, signal) {
  * Without a graph, facts go where the files say, and only the default graph can be replaced.
  * @param {File[]} files none if the option `source-url` names the source
  * @param {{graph?: string, replaces: boolean, options: string[][], onProgress: (sent: number, total: number) => void, signal: AbortSignal}} options
- * @returns {Promise<{version: string, facts: number, ignored_keys?: string[]}>}
+ * @returns {Promise<{version: string, facts: number, warnings: string[]}>}
  */
 export async function upload(files, { graph, replaces, options, onProgress, signal }) {
   const body = files.length > 0 ? formOf(files) : undefined;
   const target = graph || replaces ? graphAddress(graph) : "store?dataset";
-  const path = options.length > 0 ? `${target}&${new URLSearchParams(options)}` : target;
+  const all = replaces ? [...options, ["allow-empty", "false"]] : options;
+  const path = all.length > 0 ? `${target}&${new URLSearchParams(all)}` : target;
   const doubt = " If all of the upload was sent, it may have committed.";
   const request = { method: replaces ? "PUT" : "POST", headers: REPORT, body, signal, onProgress, doubt };
   return outcomeOf(await send(path, request, fetchWithProgress));

@@ -96,14 +96,7 @@ async function report(outcome, plan, conflicts) {
 
 /** About the conflicts that the user has not seen in the plan. */
 function warningText(outcome, plan, conflicts) {
-  const late = outcome.late_conflicts;
-  const unplanned = outcome.conflicts - late - plan.conflicts;
+  const unplanned = outcome.conflicts - plan.conflicts;
   const handled = conflicts === "skip" ? "skipped" : "forced";
-  const sentences = [
-    late > 0 &&
-      `${count(late, "conflicting change")} came while the revert committed. ` +
-        "Old values now stand beside the later ones: check the first rows below.",
-    unplanned > 0 && `The revert also ${handled} ${count(unplanned, "conflict")} that came after its plan.`,
-  ];
-  return sentences.filter(Boolean).join("\n");
+  return unplanned > 0 ? `The revert also ${handled} ${count(unplanned, "conflict")} that came after its plan.` : "";
 }

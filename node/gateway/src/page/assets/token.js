@@ -54,6 +54,9 @@ export function askForToken(why = false) {
     const dialog = byId("sign-in");
     explain(why);
     offerProvider();
+    // Browsers call a page secure if it came over HTTPS, or from this machine.
+    byId("unencrypted").hidden = isSecureContext;
+    byId("allow-unencrypted").required = !isSecureContext;
     dialog.returnValue = "";
     dialog.onclose = () => {
       const isEntered = dialog.returnValue === "token";

@@ -146,10 +146,9 @@ function optionsOf(form) {
 }
 
 function report(outcome) {
-  const { facts, ignored_keys: keys = [], warnings = [], repaired = 0, skipped = 0 } = outcome;
+  const { facts, warnings = [], repaired = 0, skipped = 0 } = outcome;
   const done = `${count(facts, "fact")} uploaded`;
-  const ignored = `These keys and names have no meaning in the JSON-LD, and were skipped: ${keys.join(", ")}`;
-  const notices = [...(keys.length > 0 ? [ignored] : []), ...warnings].map((text) => html("p", { class: "notice" }, text));
+  const notices = warnings.map((text) => html("p", { class: "notice" }, text));
   if (repaired > 0) notices.push(...findings(`Repaired ${count(repaired, "odd term")}`, repaired, outcome.repairs));
   if (skipped > 0) notices.push(...findings(`Skipped ${count(skipped, "invalid part")}`, skipped, outcome.skipped_parts));
   if (notices.length === 0) return toast(done);

@@ -8,7 +8,7 @@ use crate::rights::Right;
 use beam_engine::Peer;
 use beam_rdf::convert::check_iri;
 use beam_rdf::label::LabelEncoding;
-use beam_rdf::read::{Encoding, Format, OddTerms};
+use beam_rdf::read::{Copies, Encoding, Format, OddTerms};
 use beam_rdf::tdb2::Literals;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -41,6 +41,8 @@ pub struct Choices {
     pub literals: Literals,
     /// Set if the labels of blank nodes name the nodes of the database.
     pub kept_labels: Option<LabelEncoding>,
+    /// Set if the other blank nodes are named by the content of their documents.
+    pub copies: Option<Copies>,
 }
 
 impl Choices {
@@ -84,11 +86,16 @@ impl Choices {
             odd_terms: odd_terms(exchange)?,
             literals: literals(exchange)?,
             kept_labels: match given("blank-nodes")? {
-                None => None,
+                None | Some("new" | "content") => None,
                 Some("keep") => Some(LabelEncoding::Plain),
                 Some("jena") => Some(LabelEncoding::Jena),
-                Some(other) => return Err(wrong("blank-nodes", other, "keep or jena")),
+                Some(other) => {
+                    return Err(wrong("blank-nodes", other, "new, content, keep or jena"));
+                }
             },
+            copies: given("blank-nodes")?
+                .filter(|value| *value != "new")
+                .map(|_| Copies::default()),
         })
     }
 }

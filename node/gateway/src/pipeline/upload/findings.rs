@@ -20,8 +20,6 @@ struct Lists {
     warnings: List,
     /// The warnings that are about the stored shapes, and not about the body.
     shape_warnings: List,
-    /// The body may mean other facts than were read.
-    is_ambiguous: bool,
 }
 
 #[derive(Default)]
@@ -53,10 +51,6 @@ impl Findings {
         self.warn(warning);
     }
 
-    pub fn note_ambiguity(&self) {
-        self.lists().is_ambiguous = true;
-    }
-
     pub fn repairs(&self) -> Repairs {
         let findings = self.clone();
         Repairs::new(move |repair| {
@@ -74,7 +68,8 @@ impl Findings {
     /// say so then, also to a client that has not asked for a report.
     pub fn has_changes(&self) -> bool {
         let lists = self.lists();
-        lists.skipped.count + lists.repaired.count > 0 || lists.is_ambiguous
+        lists.skipped.count + lists.repaired.count > 0
+            || lists.warnings.count > lists.shape_warnings.count
     }
 
     /// The JSON object of a response, with the keys of the findings.

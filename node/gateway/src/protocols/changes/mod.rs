@@ -165,7 +165,7 @@ fn named_graphs(exchange: &Exchange<'_>) -> Result<Option<GraphSet>, Problem> {
 /// Adds what to do if the feed cannot continue at its place.
 fn explain(error: ClientError) -> Problem {
     match error.code() {
-        Some(code @ (Code::TooOld | Code::WrongEpoch)) => Problem::of_code(
+        Some(code @ (Code::TooOld | Code::WrongEpoch | Code::Conflict)) => Problem::of_code(
             code,
             format!("{error}. To copy the database again, begin with `after=start`"),
         ),

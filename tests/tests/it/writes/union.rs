@@ -1,9 +1,9 @@
-//! A delete without a graph reports the named graph that keeps its triple, however recently that
-//! was written.
+//! Under the union, a delete without a graph is refused if a named graph keeps its triple, however
+//! recently that was written.
 
 use super::site::{ENTRY_FACTS, PATIENCE};
 use anyhow::{Result, ensure};
-use beam_client::{Client, Notice, Statement, Term};
+use beam_client::{Client, ClientError, Statement};
 use beam_tests::{SimCluster, ms, seconds, with_large_stack};
 use beam_wire::Role;
 use beam_wire::env::sim::{Link, SimWorld};
@@ -14,7 +14,7 @@ use beam_wire::env::{Size, Sizes};
 enum Delete {
     Data,
     Counted,
-    /// The triple is not among the facts that the update reads, so a stale read causes no conflict.
+    /// The triple is not among the facts that its WHERE reads.
     AfterReading,
     /// The triples do not fit into one entry.
     Large,
@@ -22,7 +22,7 @@ enum Delete {
 }
 
 impl Delete {
-    async fn notice(self, client: &Client, triple: &str) -> Result<Option<Notice>> {
+    async fn send(self, client: &Client, triple: &str) -> Result<(), ClientError> {
         let update = match self {
             Delete::Data | Delete::Counted | Delete::InOpenTransaction => {
                 format!("DELETE DATA {{ {triple} }}")
@@ -40,21 +40,17 @@ impl Delete {
 
         if let Delete::InOpenTransaction = self {
             let transaction = client.begin().await?;
-            let notice = transaction.update_statement(&statement).await?;
-            transaction.commit().await?;
-            return Ok(notice);
+            transaction.update_statement(&statement).await?;
+            return transaction.commit().await.map(drop);
         }
-        Ok(client
-            .update_with_report(&statement, None, matches!(self, Delete::Counted))
-            .await?
-            .notice)
+        client.update_with_report(&statement, None, matches!(self, Delete::Counted)).await.map(drop)
     }
 }
 
 /// Each write goes to one datacenter, and the delete at once to another. That one is far away, and
 /// has yet to hear of the write.
 #[test]
-fn a_notice_follows_the_last_acknowledged_write() {
+fn a_refusal_follows_the_last_acknowledged_write() {
     with_large_stack(|| SimWorld::run(1, deletes_follow_writes));
 }
 
@@ -70,7 +66,6 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
     }
     writer.update("INSERT DATA { <urn:old> <urn:old> 1 }").await?;
 
-    let kept = Some(Notice::KeptInNamedGraph { graph: Term::Iri("urn:g".into()) });
     let mut wrong = Vec::new();
     for delete in [
         Delete::Data,
@@ -80,12 +75,13 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
         Delete::InOpenTransaction,
     ] {
         let triple = format!("<urn:{delete:?}> <urn:p> 1");
-        for (write, expected) in [("INSERT", &kept), ("DELETE", &None)] {
+        for (write, expected) in [("INSERT", Err(true)), ("DELETE", Ok(()))] {
             cluster.env().sleep(seconds(1)).await;
             writer.update(&format!("{write} DATA {{ GRAPH <urn:g> {{ {triple} }} }}")).await?;
-            let notice = delete.notice(deleter, &triple).await?;
-            if notice != *expected {
-                wrong.push(format!("{delete:?} after {write}: {notice:?}"));
+            let outcome = delete.send(deleter, &triple).await;
+            let names_graph = |error: &ClientError| error.to_string().contains("the graph <urn:g>");
+            if outcome.as_ref().map(|_| ()).map_err(names_graph) != expected {
+                wrong.push(format!("{delete:?} after {write}: {outcome:?}"));
             }
         }
     }
