@@ -11,7 +11,7 @@ import numpy  # type: ignore[import-not-found, unused-ignore]
 import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import pyarrow  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import rdflib  # type: ignore[import-not-found, unused-ignore]
-from beam_rdf import IRI, XSD, BeamWarning, BlankNode, Literal, TripleTerm
+from beam_rdf import IRI, XSD, BlankNode, Literal, TripleTerm
 from beam_rdf._outline import outline
 from harness import (
     AWKWARD_TEXT,
@@ -117,8 +117,8 @@ class Kinds(unittest.TestCase):
 
 
 class ManyValues(unittest.TestCase):
-    def test_iris_that_have_lost_their_class_are_a_warning(self) -> None:
-        with self.assertWarnsRegex(BeamWarning, "look like IRIs"):
+    def test_iris_that_have_lost_their_class_are_refused(self) -> None:
+        with self.assertRaisesRegex(TypeError, "look like IRIs"):
             database().query("ASK { ?s ?p ?o }", {"o": pandas.Series(["urn:a", "http://e.example/b"])})
 
     def test_queries_answer_as_with_values(self) -> None:

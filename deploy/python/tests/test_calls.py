@@ -275,6 +275,29 @@ class Loads(unittest.TestCase):
         predicates = {str(row.p) for row in db.query(f"SELECT ?p {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}")}
         self.assertEqual(predicates, {"urn:beside", "urn:copy", "http://schema.org/name"})
 
+    def test_a_directory_has_rdf_under_any_name_and_no_old_copy(self) -> None:
+        with tempfile.TemporaryDirectory() as name:
+            Path(name, "a.nt").write_text("<urn:a> <urn:p> 'a' .".replace("'", '"'))
+            Path(name, "dump.txt").write_text("# people\n@prefix : <urn:> . :b :p 1 .")
+            Path(name, "part-00000.gz").write_bytes(gzip.compress(b"<urn:c> <urn:p> <urn:d> ."))
+            Path(name, "notes.txt").write_text("These are the people.")
+            self.assertEqual(database().load(name, new_iri()).facts, 3)
+            Path(name, "a.nt.bak").write_text("<urn:old> <urn:p> <urn:d> .")
+            self.assertRaisesRegex(ValueError, "a.nt.bak", database().load, name, new_iri())
+
+    def test_a_repeated_load_doubles_no_blank_node_unless_it_is_asked_to(self) -> None:
+        db, graph = database(), new_iri()
+        count = f"SELECT (COUNT(*) AS ?n) {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}"
+        for _ in range(2):
+            db.load(data="[] <urn:p> 1 .", graph=graph)
+        self.assertEqual(db.query(count).scalar(), 1)
+        db.load(data="[] <urn:p> 1 .", graph=graph, blank_nodes="new")
+        self.assertEqual(db.query(count).scalar(), 2)
+
+    def test_a_load_warns_of_keys_that_it_drops(self) -> None:
+        with self.assertWarnsRegex(beam_rdf.BeamWarning, "nmae"):
+            database().load(data='{"@id": "urn:a", "urn:p": 1, "nmae": "Ada"}', graph=new_iri(), format="jsonld")
+
     def test_a_load_reports_what_its_options_have_done(self) -> None:
         db, graph = database(), new_iri()
         text = "<< <a> <p> 1 >> <by> <x|y> .\n<< <a> <p> 1 >> <by> 'é' .\noops .".encode("latin-1")
@@ -343,6 +366,13 @@ class Access(unittest.TestCase):
         for url in ("localhost:7080", "ftp://a", "http://user:secret@a", "http://a/?query=", "http://a:b"):
             self.assertRaises(ValueError, beam_rdf.connect, url)
         self.assertRaises(ValueError, beam_rdf.connect, db.url, database="../a")
+
+    def test_a_token_travels_in_clear_only_on_this_machine(self) -> None:
+        # Nothing is sent before the first call.
+        remote = "http://beam.example:7080"
+        self.assertRaisesRegex(ValueError, "allow_unencrypted", beam_rdf.connect, ["http://localhost", remote], "t")
+        self.assertEqual(beam_rdf.connect(remote, "t", allow_unencrypted=True).database, "default")
+        self.assertEqual(beam_rdf.connect("http://[::1]:7080", "t").database, "default")
 
     def test_tls_tokens_and_databases(self) -> None:
         directory = database().directory

@@ -64,7 +64,7 @@ class Writes(unittest.TestCase):
                 if writer % 2:
                     db.update(add_one(graph))
                 else:
-                    db.load(data="[] <urn:n> 1 .", graph=graph)
+                    db.load(data="[] <urn:n> 1 .", graph=graph, blank_nodes="new")
                 acknowledged.append(writer)
 
         def await_writes(count: int) -> None:

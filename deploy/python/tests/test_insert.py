@@ -152,6 +152,7 @@ class Cells(Case):
             times,
             times.astype("datetime64[s]"),
             times.astype("datetime64[ms]"),
+            times.dt.floor("D").astype("datetime64[ms]"),
             times.dt.tz_localize("UTC"),
             times.dt.tz_localize(timezone(timedelta(hours=2))),
         ]
@@ -185,10 +186,9 @@ class Cells(Case):
         expected = (subject, IRI("urn:a%3E%201%20.%20%23é"), Literal(AWKWARD_TEXT), None)
         self.check({expected}, rows, "s", "urn:", iris={"s": "urn:"})
 
-    def test_text_that_looks_like_iris_is_a_warning(self) -> None:
+    def test_text_that_looks_like_iris_is_refused(self) -> None:
         rows = [{"s": A, "p": "urn:b"}]
-        with self.assertWarnsRegex(BeamWarning, r"iris=\['p'\]"):
-            self.check(facts(":a :p 'urn:b' ."), rows, "s", "urn:")
+        self.assertRaisesRegex(ValueError, r"iris=\['p'\]", new_database().insert, rows, "s", "urn:")
         self.check(facts(":a :p :b ."), rows, "s", "urn:", iris=["p"])
         self.check(facts(":a :p 'urn:b' ."), rows, "s", "urn:", datatypes={"p": XSD + "string"})
 
@@ -254,8 +254,10 @@ class RoundTrips(Case):
         merged = pandas.DataFrame({"count": [3, 2, 1]}).merge(frame)
         self.assertEqual(merged.attrs, {})
         halves = frame[["s", "count"]].merge(frame.drop(columns="count"), on="s", how="outer")
-        for rows in (frame, merged, halves, frame[frame["count"] > 0].sort_values("count", ascending=False)):
+        for rows in (frame, frame[frame["count"] > 0].sort_values("count", ascending=False)):
             self.check(self.facts, rows, "s", "urn:")
+        for rows in (merged, halves):
+            self.check(self.facts, rows, "s", "urn:", datatypes={"day": XSD + "date"})
 
     def test_through_arrow(self) -> None:
         table = self.result.to_arrow()

@@ -125,7 +125,7 @@ class Transactions(unittest.TestCase):
             beam("config", "set", "union-default-graph", union, "--database", "graphs")
             db.query("ASK {}", at="latest")
             with db.transaction() as transaction:
-                transaction.update("DELETE DATA { <urn:a> <urn:b> 1 }")
+                transaction.update("DELETE DATA { GRAPH <urn:x-arq:DefaultGraph> { <urn:a> <urn:b> 1 } }")
                 self.assertEqual([len(reader.query(ALL)) for reader in (transaction, db)], [int(union == "true")] * 2)
         db.transact(
             lambda transaction: transaction.update(
@@ -159,16 +159,16 @@ class Transactions(unittest.TestCase):
         db.load(data=f"<{rex}> <urn:sees> <relative> .")
         self.assertEqual(facts_of(rex), 3)
 
-    def test_a_delete_that_leaves_facts_in_a_named_graph_warns(self) -> None:
+    def test_a_delete_that_leaves_facts_in_a_named_graph_is_refused(self) -> None:
         db = database()
         subject = new_iri()
         db.load(data=f"<{subject}> <urn:n> 1 .", graph=new_iri())
-        with db.transaction() as transaction:
-            for writer in (db, transaction):
-                with self.assertLogs("beam_rdf", "WARNING") as logs:
-                    writer.update(f"DELETE WHERE {{ <{subject}> ?p ?o }}", parameters={"union-default-graph": True})
-                self.assertRegex("".join(logs.output), "were not deleted: a DELETE without GRAPH")
-            transaction.rollback()
+
+        def delete(writer: beam_rdf.Client | beam_rdf.Transaction) -> None:
+            writer.update(f"DELETE WHERE {{ <{subject}> ?p ?o }}", parameters={"union-default-graph": True})
+
+        self.assertRaisesRegex(beam_rdf.RequestError, "a DELETE without GRAPH", delete, db)
+        self.assertRaisesRegex(beam_rdf.RequestError, "a DELETE without GRAPH", db.transact, delete)
 
     def test_a_load_into_a_graph_takes_no_facts_of_another(self) -> None:
         db = database()

@@ -73,7 +73,7 @@ def write(db: Client) -> None:
     [change] = db.changes(after=loaded.version, graph="urn:people", follow=False)
     assert [fact.value for fact in (*change.deleted, *change.inserted)] == [41, 42]
     assert (change.inserted[0].subject, change.inserted[0].graph) == (ADA, IRI("urn:people"))
-    assert not list(db.changes(after=change.place, follow=False))
+    assert not list(db.changes(after=change.place, graph="urn:people", follow=False))
 
     db.insert(
         [{"id": 7, "buyer": "ada", "note": "gift", "total": 12.5}],

@@ -6,7 +6,7 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from . import _table, _terms, _warnings
+from . import _table, _terms
 from ._cells import Cells, has_texts_like_iris
 from ._expansion import Values
 from ._outline import outline
@@ -157,7 +157,7 @@ def _terms_of(text: str, name: str, column: Column) -> list[str]:
             raise ValueError(f"?{name} has {term} in row {row}, but VALUES takes no blank node: bind it by itself")
         terms.append(term)
     if has_texts_like_iris(cells):
-        _warnings.warn(
+        raise TypeError(
             f"?{name} is bound to texts that look like IRIs, as pandas leaves them after `groupby`: "
             "bind [IRI(each) for each in column], or Literal(each) if they are texts"
         )

@@ -1,17 +1,32 @@
 """Several files as the body of one request."""
 
+import bz2
+import gzip
+import lzma
 import os
 import re
 import uuid
 from collections.abc import Callable, Iterator, Sequence
+from compression import zstd
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from ._gateway import Body
 
-_COMPRESSIONS = re.compile(r"\.(gz|zst|bz2|xz)$")
-_EXTENSIONS = re.compile(r"\.(nts?|nqs?|ttls?|trigs?|n3|rdf|owl|xml|jsonld|zip)$")
-_JSON_LD_KEYWORDS = re.compile(rb'"@(context|graph|id)"')
+_OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".zst": zstd.open, ".bz2": bz2.open, ".xz": lzma.open}
+_EXTENSIONS = re.compile(r"\.(nts?|nqs?|ttls?|trigs?|n3|rdf|owl|xml|jsonld|zip|rj|trdf|trix|hdt|jelly|rpb|pbrdf|hext|yamlld|ndjsonld)$")
+_NO_DATA = re.compile(r"\.(md|rst|html?|pdf|rq|ru|sparql|srx|shexc?|xslt?|svg)$|^beam-(skipped|repaired)\.txt$")
+_OLD_COPY = re.compile(r"(~|\.bak|\.old|\.orig)$")
+# The gateway decides on a file that begins like this.
+_RDF = re.compile(
+    rb"""(?x) (?:\xef\xbb\xbf)? (?:\s|\#[^\n]*+\n)*+ (?:
+        <[^\s>]*:[^\s>]*>\s*[<{a] | <<|_: | (?i:@?prefix\s+\S*:\s*<|@?base\s*<) | BRDF | \$HDT
+        | <(?s:.*?)(?::RDF\s|(?i:trix)[\s>])
+        | [\[{](?s:.*?)"@(?:context|graph|id)"
+        | \{\s*"[^"]*:[^"]*"\s*:\s*\{\s*"[^"]*:[^"]*"\s*:\s*\[
+    )"""
+)
 _HEAD_BYTES = 1 << 16
 
 
@@ -50,26 +65,35 @@ def quotable(name: str) -> str:
 def files(paths: Sequence[str | os.PathLike[str]]) -> list[tuple[str, Path]]:
     """The files that some paths stand for, each with its name below their common directory."""
     given = [Path(os.path.abspath(path)) for path in paths]
-    found = [file for path in given for file in (_rdf_files(path) if path.is_dir() else [path])]
+    found = [file for path in given for file in (_rdf_files(path, set()) if path.is_dir() else [path])]
     if not found:
         raise ValueError("there is no RDF file: names end in .nt, .nq, .ttl, .trig, .rdf, .jsonld, .n3 or .zip")
     root = os.path.commonpath([path if path.is_dir() else path.parent for path in given])
     return [(file.relative_to(root).as_posix(), file) for file in found]
 
 
-def _rdf_files(directory: Path) -> Iterator[Path]:
+def _rdf_files(directory: Path, visited: set[Path]) -> Iterator[Path]:
+    # A link may lead back to a directory above.
+    if directory.resolve() in visited:
+        return
+    visited.add(directory.resolve())
     for path in sorted(directory.iterdir()):
         if path.name.startswith("."):
             continue
-        if path.is_dir() and not path.is_symlink():
-            yield from _rdf_files(path)
+        if path.is_dir():
+            yield from _rdf_files(path, visited)
         elif path.is_file() and _is_rdf(path):
+            if _OLD_COPY.search(path.name.lower()):
+                raise ValueError(f"{path} has RDF, and the name of an old copy: move it away, or name the files to load")
             yield path
 
 
 def _is_rdf(path: Path) -> bool:
-    name = path.name.lower()
-    if not name.endswith(".json"):
-        return bool(_EXTENSIONS.search(_COMPRESSIONS.sub("", name)))
-    with path.open("rb") as file:
-        return bool(_JSON_LD_KEYWORDS.search(file.read(_HEAD_BYTES)))
+    opener = _OPENERS.get(path.suffix.lower())
+    name = (path.stem if opener else path.name).lower()
+    if _EXTENSIONS.search(name):
+        return True
+    if _NO_DATA.search(name):
+        return False
+    with (opener or open)(path, "rb") as file:
+        return bool(_RDF.match(file.read(_HEAD_BYTES)))

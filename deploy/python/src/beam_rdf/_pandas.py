@@ -31,6 +31,9 @@ def frame(variables: Sequence[str], lines: bytes, floats: bool) -> Any:
         series[name] = _series(column.array) if objects is None else pd.Series(objects, dtype=object)
         if column.metadata:
             metadata[name] = dict(column.metadata)
+        elif pa.types.is_date(column.array.type):
+            # pandas has no type for dates.
+            metadata[name] = {"rdf": "date"}
 
     result = pd.DataFrame(series, index=pd.RangeIndex(lines.count(b"\n")))
     result.attrs.update(metadata)

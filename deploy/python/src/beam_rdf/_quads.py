@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
-from . import _table, _terms, _warnings
+from . import _table, _terms
 from ._cells import Cells, Declared, has_texts_like_iris
 from ._table import Column, Table
 from ._terms import RDF
@@ -190,11 +190,11 @@ def _resources(column: Column, declared: Mapping[Hashable, Declared]) -> Cells:
 
 
 def _objects(column: Column, declared: Mapping[Hashable, Declared]) -> Cells:
-    """Warns of IRIs that have lost their class, as in a file of CSV or in a join of Arrow."""
+    """Refuses IRIs that have lost their class, as in a file of CSV or in a join of Arrow."""
     cells = Cells(column, declared.get(column.name))
     if column.name not in declared and has_texts_like_iris(cells):
-        _warnings.warn(
-            f"the column {column.name!r} is written as text, but looks like IRIs: give iris=[{column.name!r}], "
+        raise ValueError(
+            f"the column {column.name!r} has texts that look like IRIs: give iris=[{column.name!r}], "
             f"or datatypes={{{column.name!r}: XSD + 'string'}} if it is text"
         )
     return cells

@@ -5,8 +5,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from . import _warnings
+
 OddTerms = Literal["refuse", "repair", "keep"]
-BlankNodes = Literal["keep", "jena"]
+BlankNodes = Literal["content", "new", "keep", "jena"]
 Literals = Literal["written", "tdb2"]
 Contexts = Mapping[str, str | os.PathLike[str]]
 
@@ -24,14 +26,14 @@ class Reading:
     literals: Literals
 
     def parameters(self) -> list[tuple[str, str]]:
-        """Leaves out the defaults, so that a plain load works with any gateway."""
+        """Leaves out the defaults of the gateway."""
         values = {
             "base": self.base,
             "encoding": self.encoding,
             "rdf-star": "true" if self.rdf_star else None,
             "skip-invalid": "true" if self.skip_invalid else None,
             "odd-terms": None if self.odd_terms == "refuse" else self.odd_terms,
-            "blank-nodes": self.blank_nodes,
+            "blank-nodes": None if self.blank_nodes == "new" else self.blank_nodes or "content",
             "literals": None if self.literals == "written" else self.literals,
         }
         return [(name, value) for name, value in values.items() if value is not None]
@@ -49,7 +51,10 @@ class Findings:
 
     @staticmethod
     def of(report: Mapping[str, Any]) -> Findings:
-        """The findings in the JSON of a response."""
+        """The findings in the JSON of a response. It warns of what the reader may have misunderstood."""
+        for warning in report.get("warnings", ()):
+            if warning not in report.get("shape_warnings", ()):
+                _warnings.warn(warning)
         return Findings(
             report.get("skipped", 0),
             tuple(report.get("skipped_parts", ())),

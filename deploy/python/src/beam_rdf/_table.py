@@ -113,7 +113,8 @@ def _of_series(name: Hashable, series: Any, noted: object) -> Column:
     numpy: Any = sys.modules["numpy"]
     is_naive = isinstance(series.dtype, numpy.dtype) and series.dtype.kind == "M"
     if is_naive or str(getattr(series.dtype, "tz", None)) == "UTC":
-        return _of_datetime64(name, series.to_numpy(f"datetime64[{series.dt.unit}]"), "" if is_naive else "Z")
+        times = series.to_numpy(f"datetime64[{series.dt.unit}]")
+        return _of_datetime64(name, times, "" if is_naive else "Z", is_naive and _metadata(noted).get("rdf") == "date")
 
     def read(rows: slice) -> list[Any]:
         part = series.iloc[rows]
@@ -130,11 +131,10 @@ def _metadata(noted: object) -> Mapping[str, str]:
     return noted if isinstance(noted, Mapping) else {}
 
 
-def _of_datetime64(name: Hashable, times: Any, zone: str) -> Column:
+def _of_datetime64(name: Hashable, times: Any, zone: str, are_dates: bool) -> Column:
     numpy: Any = sys.modules["numpy"]
-    # pandas has no type for dates. `to_pandas` gives them milliseconds, and never gives that unit to other times.
-    may_be_dates = not zone and times.dtype == numpy.dtype("datetime64[ms]")
-    are_dates = may_be_dates and numpy.array_equal(times, times.astype("datetime64[D]"), equal_nan=True)
+    if are_dates and not numpy.array_equal(times, times.astype("datetime64[D]"), equal_nan=True):
+        raise ValueError(f"the column {name!r} was read as dates, but has times of day: remove it from the `attrs` of the frame")
 
     def read(rows: slice) -> list[Any]:
         texts = numpy.datetime_as_string(times[rows], "D" if are_dates else None).tolist()
