@@ -433,7 +433,9 @@ impl Client {
             // expire soon.
             None => match self.query("ASK {}", Position::Latest).await {
                 // Such a site then refuses the write itself.
-                Err(error) if matches!(error.problem(), Some(Problem::Fenced | Problem::Standby)) => {
+                Err(error)
+                    if matches!(error.problem(), Some(Problem::Fenced | Problem::Standby)) =>
+                {
                     self.query("ASK {}", Position::Recent).await?.version()
                 }
                 latest => latest?.version(),

@@ -281,7 +281,10 @@ class Loads(unittest.TestCase):
             Path(name, "dump.txt").write_text("# people\n@prefix : <urn:> . :b :p 1 .")
             Path(name, "part-00000.gz").write_bytes(gzip.compress(b"<urn:c> <urn:p> <urn:d> ."))
             Path(name, "notes.txt").write_text("These are the people.")
-            self.assertEqual(database().load(name, new_iri()).facts, 3)
+            Path(name, "wide").write_text("<urn:e> <urn:p> <urn:d> .", "utf-16")
+            self.assertEqual(database().load(name, new_iri()).facts, 4)
+            Path(name, "damaged").write_text("oops\n<urn:f> <urn:p> <urn:d> .")
+            self.assertRaisesRegex(beam_rdf.BeamError, "damaged", database().load, name, new_iri())
             Path(name, "a.nt.bak").write_text("<urn:old> <urn:p> <urn:d> .")
             self.assertRaisesRegex(ValueError, "a.nt.bak", database().load, name, new_iri())
 
@@ -366,6 +369,10 @@ class Access(unittest.TestCase):
         for url in ("localhost:7080", "ftp://a", "http://user:secret@a", "http://a/?query=", "http://a:b"):
             self.assertRaises(ValueError, beam_rdf.connect, url)
         self.assertRaises(ValueError, beam_rdf.connect, db.url, database="../a")
+
+    def test_an_empty_list_of_graphs_is_refused(self) -> None:
+        with self.assertRaisesRegex(ValueError, "would restrict nothing"):
+            database().query("ASK {}", parameters={"default-graph-uri": []})
 
     def test_a_token_travels_in_clear_only_on_this_machine(self) -> None:
         # Nothing is sent before the first call.

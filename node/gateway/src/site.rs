@@ -44,8 +44,16 @@ pub enum Users {
 }
 
 /// The headers by which proxies name themselves or their clients.
-const OF_PROXIES: [&str; 6] =
-    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+const OF_PROXIES: [&str; 8] = [
+    "cf-connecting-ip",
+    "true-client-ip",
+    "forwarded",
+    "via",
+    "x-forwarded-for",
+    "x-forwarded-host",
+    "x-forwarded-proto",
+    "x-real-ip",
+];
 
 /// Which other pages may read a response.
 pub(super) enum Readers {

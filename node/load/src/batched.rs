@@ -220,6 +220,19 @@ impl<'a> Load<'a> {
         Ok(())
     }
 
+    /// Nothing remembers the load of a pipe, so the next one could not undo its blank nodes.
+    async fn undo_if_forgotten(&mut self) {
+        let is_labelled = self.journal.file_number().is_some() && !self.job.reading.has_new_nodes;
+        let is_forgotten = !self.journal.can_go_on() && self.journal.has_whole_load();
+        let (true, Some(load)) = (is_labelled && is_forgotten, self.journal.load()) else { return };
+        let observer = &self.job.observer;
+        observer.note(&format!("undoing {load}, because a corrected input has other blank nodes"));
+        match undo(self.client, load).await {
+            Ok(()) => self.journal.restart(),
+            Err(error) => observer.note(&format!("{load} cannot be undone: {error}")),
+        }
+    }
+
     /// Fails if the log has lost some of the facts.
     async fn confirm(&mut self) -> Result<()> {
         let Some(proof) = self.named.proof() else { return Ok(()) };
@@ -297,6 +310,7 @@ impl<'a> Load<'a> {
             Err(LoadError::Source { loaded, error }) => {
                 let failed = rest.first + error.file;
                 self.end_files(&mut rest, failed)?;
+                self.undo_if_forgotten().await;
                 Err(self.explain(LoadError::Source { loaded, error }))
             }
             Err(LoadError::Write { loaded, error }) if error.is_refusal() => {

@@ -18,6 +18,8 @@ pub struct Files {
     pub found: Vec<PathBuf>,
     /// Files in directories that have no RDF.
     pub others: Vec<PathBuf>,
+    /// The directories among the arguments that have no RDF file.
+    pub empty_directories: Vec<PathBuf>,
 }
 
 /// Finds all files before any is loaded, so that a missing one or an unknown format is noticed at
@@ -34,7 +36,11 @@ pub fn find(paths: &[PathBuf], options: &Options) -> Result<Files, ReadError> {
             check(path, options)?;
             files.found.push(path.clone());
         } else {
+            let (found, directories) = (files.found.len(), visited.len());
             files.search(path, &mut visited)?;
+            if files.found.len() == found && visited.len() > directories {
+                files.empty_directories.push(path.clone());
+            }
         }
     }
     Ok(files)

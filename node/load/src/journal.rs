@@ -75,6 +75,11 @@ impl Journal {
         Ok(())
     }
 
+    /// Whether a later command finds this record.
+    pub fn can_go_on(&self) -> bool {
+        self.file.is_some()
+    }
+
     /// The number of files that are loaded.
     pub fn files(&self) -> usize {
         self.record.files

@@ -141,11 +141,14 @@ async fn commit_files<B: Bulk>(
     if graphs != Graphs::Any && read.iter().all(|file| file.facts == 0) && !may_be_empty {
         return Err(ReplaceError::NoFacts);
     }
-    let is_empty = |file: &&ReadFile| file.facts == 0 && !file.progress.is_only_context();
-    if let (Graphs::Replaced(_, IfEmpty::Refuse), Some(file)) =
-        (&graphs, read.iter().find(is_empty))
+    let empty_part = |file: &ReadFile| {
+        let is_empty = file.facts == 0 && !file.progress.is_only_context();
+        is_empty.then(|| file.name.clone()).or_else(|| file.progress.empty_member())
+    };
+    if let (Graphs::Replaced(_, IfEmpty::Refuse), Some(name)) =
+        (&graphs, read.iter().find_map(empty_part))
     {
-        return Err(ReplaceError::EmptyFile(file.name.clone()));
+        return Err(ReplaceError::EmptyFile(name));
     }
     let commit = bulk.commit(&read).await.map_err(ReplaceError::Write)?;
     Ok((read, commit))

@@ -1,5 +1,6 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
-//! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns.
+//! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns. The
+//! searches in strings do so, too, unless a dialect gives tags their usual case.
 
 use crate::algebra::{Element, Expression, Operator, Pattern, Values};
 use crate::tokens::{Kind, Token, tokens};
@@ -107,6 +108,10 @@ impl Tags {
         match (expression, expression.as_call()) {
             (Expression::Variable(variable), _) => self.variables.contains(variable),
             (_, Some(("STR", [inner]))) => self.is_tag(inner),
+            (_, Some(("COALESCE", values) | ("IF", [_, values @ ..]))) => {
+                values.iter().any(|value| self.is_tag(value))
+                    && values.iter().all(|value| self.is_tag(value) || is_lower_case(value))
+            }
             (_, call) => matches!(call, Some(("LANG", _))),
         }
     }
@@ -121,14 +126,19 @@ impl Tags {
             Child::Variable(_) => return,
         };
         let function = expression.as_call().map(|(name, _)| name);
+        let searches_tag = !self.has_usual_case
+            && matches!(expression.as_call(), Some((_, [text, _, ..])) if self.is_tag(text));
+        if let (true, Some("REGEX"), Expression::Call(_, operands)) =
+            (searches_tag, function, &mut *expression)
+        {
+            ignore_case(operands);
+        }
+        let compares = matches!(function, Some("sameTerm" | "LANGMATCHES"))
+            || searches_tag && matches!(function, Some("STRSTARTS" | "STRENDS" | "CONTAINS"));
         let operands: Vec<&mut Expression> = match expression {
             Expression::Compare(Operator::Equal, operands) => operands.iter_mut().collect(),
             Expression::In(operand, list) => [&mut **operand].into_iter().chain(list).collect(),
-            Expression::Call(_, operands)
-                if matches!(function, Some("sameTerm" | "LANGMATCHES")) =>
-            {
-                operands.iter_mut().collect()
-            }
+            Expression::Call(_, operands) if compares => operands.iter_mut().collect(),
             _ => {
                 self.rewrite_below(expression);
                 if self.has_usual_case && function == Some("LANG") {
@@ -189,6 +199,22 @@ impl Tags {
                 wrap(operand, lower_case);
             }
         }
+    }
+}
+
+fn is_lower_case(expression: &Expression) -> bool {
+    matches!(expression, Expression::Literal(literal)
+        if literal.datatype() == xsd::STRING && !literal.value().contains(char::is_uppercase))
+}
+
+/// Adds the flag `i` to the operands of REGEX.
+fn ignore_case(operands: &mut Vec<Expression>) {
+    let text = |text: String| Expression::Literal(Literal::new_simple_literal(text));
+    match &mut operands[..] {
+        [_, _] => operands.push(text("i".into())),
+        [_, _, Expression::Literal(flags)] if flags.value().contains('i') => {}
+        [_, _, flags] => wrap(flags, |own| Expression::call("CONCAT", vec![own, text("i".into())])),
+        _ => {}
     }
 }
 

@@ -143,6 +143,7 @@ impl Site {
             text(&refused)
         );
         fails(&self.run("query ASK{}"), 4, &["is fenced", "`recent`"]);
+        fails(&self.run("query ASK{} --at -0s"), 4, &["is fenced"]);
     }
 
     fn start_by(&mut self, line: &str) {

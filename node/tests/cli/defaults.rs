@@ -202,6 +202,60 @@ fn a_tag_joins_with_values_in_any_case() {
         "DELETE { ?s :p ?o } WHERE { ?s :p ?o BIND(LANG(?o) AS ?t) MINUS { VALUES ?t { 'en-GB' } } }",
     ));
     assert_eq!(served.objects(), "colour");
+
+    for test in [
+        "COALESCE(LANG(?o), '') = 'en-GB'",
+        "IF(isLiteral(?o), LANG(?o), 'none') IN ('en-GB')",
+        "STRSTARTS(LANG(?o), 'en-GB') && STRENDS(LANG(?o), '-GB') && CONTAINS(LANG(?o), 'G')",
+        "REGEX(LANG(?o), '^en-GB$') && REGEX(LANG(?o), '^en - GB$', 'x')",
+    ] {
+        let query = format!("SELECT ?o {{ ?s ?p ?o FILTER({test}) }}");
+        assert_eq!(served.column(&query), "colour", "{test}");
+    }
+}
+
+#[test]
+fn no_restriction_of_an_update_is_lost() {
+    let served = Served::start(&[]);
+    succeeds(&served.update("INSERT DATA { :a :p 'kept' }"));
+    let form = "\ncontent-type: application/x-www-form-urlencoded";
+    let rdf4j = "/repositories/default/statements";
+    for (path, body, says) in [
+        ("/sparql", "update=DELETE WHERE {?s ?p ?o}&using-named-graph-uri=", "is empty"),
+        (rdf4j, "update=DELETE WHERE {?s ?p ?o}&remove-graph-uri=", "is empty"),
+        ("/sparql", "update=DROP ALL&using-graph-uri=urn:g", "CLEAR GRAPH"),
+        (rdf4j, "update=CLEAR ALL&remove-graph-uri=urn:g", "CLEAR GRAPH"),
+        ("/sparql", "update=COPY <urn:x-arq:UnionGraph> TO DEFAULT", "SILENT"),
+        ("/sparql", "query=ASK {}&default-graph-uri[]=urn:g", "write default-graph-uri"),
+    ] {
+        answers(&served.http(&format!("POST {path}{form}"), body), 400, says);
+    }
+    for path in ["/db/default/data", rdf4j] {
+        let head = format!("PUT {path}\ncontent-type: application/n-quads");
+        answers(&served.http(&head, ""), 400, "has no facts");
+    }
+    assert_eq!(served.objects(), "kept");
+}
+
+#[test]
+fn no_part_of_an_input_is_missing_in_silence() {
+    let served = Served::start(&[]);
+    let fact = "<urn:a> <urn:p> <urn:o> .\n";
+    served.write("one.nt", fact);
+    served.write("some.zip", zip(&[("a.nt", fact), ("failed.nt", "")]));
+    served.write("none/notes.txt", "The job has failed.");
+    fails(&served.run("load --replace some.zip"), 1, &["failed.nt has no facts"]);
+    fails(&served.run("load --replace one.nt none"), 1, &["no RDF file in none"]);
+
+    let mut tar = vec![0; 1024];
+    tar[257..263].copy_from_slice(b"ustar\0");
+    let commented = "# a licence\n".repeat(6000) + fact;
+    let damaged = format!("oops\n{fact}");
+    for content in [&tar[..], commented.as_bytes(), damaged.as_bytes()] {
+        served.write("d/a.nt", fact);
+        served.write("d/part-1", content);
+        fails(&served.run("load d"), 1, &["part-1"]);
+    }
 }
 
 #[test]
@@ -327,6 +381,10 @@ fn a_corrected_file_is_loaded_once() {
         assert_eq!(served.sum(), "61");
     }
 
+    write(&[(50, "_:b50 <urn:amount> one .")]);
+    fails(&served.run("load --batch 10 --format ttl - < b.ttl"), 1, &["undoing load-"]);
+    assert_eq!(served.sum(), "61");
+
     served.write("n.nt", "<urn:a> <urn:p> \"old\" .\n<urn:a> <urn:p> \"b\" .\ninvalid\n");
     fails(&served.run("load n.nt --batch 1"), 1, &["n.nt:3"]);
     served.write("n.nt", "<urn:a> <urn:p> \"new\" .\n<urn:a> <urn:p> \"b\" .\n");
@@ -429,4 +487,19 @@ fn no_certificate_keeps_rights_that_its_name_has_lost() {
     fails(&served.run("cert client eve --role reader"), 1, &["beam cert revoke eve"]);
     succeeds(&served.run("cert revoke eve"));
     succeeds(&served.run("cert client eve --role reader"));
+}
+
+#[test]
+fn a_restart_publishes_no_more_and_serves_nothing_old() {
+    let home = Home::empty(BEAM).unwrap();
+    succeeds(&home.run(&["token", "create", "ann", "--tokens", "own.json"]));
+    let file = home.path().join("a.ttl");
+    fs::write(&file, "<urn:a> <urn:p> 1 .").unwrap();
+    serve(&home, &["a.ttl", "--tokens", "own.json"]).stop().unwrap();
+    fails(&home.run(&["serve", "--public"]), 1, &["own.json"]);
+
+    let modified = file.metadata().unwrap().modified().unwrap();
+    fs::write(&file, "<urn:a> <urn:p> 2 .").unwrap();
+    fs::File::open(&file).unwrap().set_modified(modified).unwrap();
+    fails(&home.run(&["serve", "a.ttl", "--tokens", "own.json"]), 1, &["a.ttl has changed"]);
 }

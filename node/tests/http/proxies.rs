@@ -85,7 +85,7 @@ fn behind_nginx_a_result_is_whole_or_an_error() {
     let tls = home.gateway("--tls-cert https.pem --tls-key https.key");
     let address = free_address().unwrap();
     let locations = format!(
-        "location /upstream/ {{ proxy_pass http://beam/; }}
+        "location /upstream/ {{ proxy_pass http://beam/; proxy_set_header Host localhost; }}
          location /tls/ {{ proxy_pass {}/; }}
          location /streamed/ {{ proxy_pass {}/; proxy_http_version 1.1; }}",
         tls.url, plain.url,

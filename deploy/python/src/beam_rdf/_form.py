@@ -1,6 +1,7 @@
 """Several files as the body of one request."""
 
 import bz2
+import codecs
 import gzip
 import lzma
 import os
@@ -27,7 +28,10 @@ _RDF = re.compile(
         | \{\s*"[^"]*:[^"]*"\s*:\s*\{\s*"[^"]*:[^"]*"\s*:\s*\[
     )"""
 )
+_FACT_LINE = re.compile(rb"\s*(?:<\S*>|_:\S+)\s*<\S*>.*\.\s*")
+_ARCHIVE = re.compile(rb"7z\xbc\xaf|Rar!\x1a|(?s:.{257})ustar")
 _HEAD_BYTES = 1 << 16
+_LINES_MAX = 100
 
 
 @dataclass(frozen=True)
@@ -96,4 +100,11 @@ def _is_rdf(path: Path) -> bool:
     if _NO_DATA.search(name):
         return False
     with (opener or open)(path, "rb") as file:
-        return bool(_RDF.match(file.read(_HEAD_BYTES)))
+        head: bytes = file.read(_HEAD_BYTES)
+    is_cut = len(head) == _HEAD_BYTES
+    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        head = head.decode("utf-16", "replace").encode()
+    lines = [line for line in head.splitlines() if line.strip() and not line.lstrip().startswith(b"#")][:_LINES_MAX]
+    facts = sum(bool(_FACT_LINE.fullmatch(line)) for line in lines)
+    is_doubtful = 2 * facts >= len(lines) if lines else is_cut
+    return is_doubtful or bool(_RDF.match(head) or _ARCHIVE.match(head))

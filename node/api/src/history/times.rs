@@ -37,7 +37,7 @@ impl Past {
                     format!("{time} is in the future: it is now {}", now()),
                 ));
             }
-            at = self.versions.tail(deadline).await?;
+            at = self.versions.tail_up_to(now().since(time), deadline).await?;
             marks = fanout.marks(at, key, deadline).await?;
         }
         if let Some(wrong) = marks.after.filter(|after| after.time > now().after(SKEW_MAX)) {

@@ -152,6 +152,17 @@ impl Versions {
         Ok(self.ask_log(&self.confirmed, deadline).await?.reply)
     }
 
+    /// The same, unless that is known to lack writes that are older than `age`.
+    pub(crate) async fn tail_up_to(
+        &self,
+        age: Duration,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
+        let Tail { reply, notice } = self.ask_log(&self.confirmed, deadline).await?;
+        let check = |behind: &Behind| behind.check_age(age).or_else(|_| behind.check_latest());
+        notice.as_ref().map_or(Ok(()), check).map(|()| reply)
+    }
+
     /// The same, unless that is known to be old: at a fenced site, or a standby that has stopped.
     pub(crate) async fn confirmed_latest(&self, deadline: Instant) -> Result<Version, CallError> {
         as_latest(self.ask_log(&self.confirmed, deadline).await?)

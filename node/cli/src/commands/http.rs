@@ -66,7 +66,7 @@ pub struct GatewayArgs {
     /// Require a token of this file, which `beam token` writes; by default tokens.json, if that
     /// exists
     #[arg(long, env = "BEAM_TOKENS", value_name = "FILE")]
-    tokens: Option<PathBuf>,
+    pub tokens: Option<PathBuf>,
     /// Require no token, although tokens.json exists or an earlier start has required one
     #[arg(long, conflicts_with_all = ["tokens", "public"])]
     pub no_tokens: bool,

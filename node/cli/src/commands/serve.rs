@@ -114,9 +114,10 @@ pub fn run(args: Args) -> Result<()> {
         let backup = args.backup.prepare(&env, folder.topology(), &folder.node, &data).await?;
         let mut state = State::open(&folder, backup.is_some())?;
         state.graph = args.read.graph.clone().unwrap_or_default();
-        let tokens = options.tokens.as_ref().map(|tokens| tokens.file.as_path());
-        if tokens.is_none() && !args.gateway.no_tokens {
-            state.check_needs_no_tokens()?;
+        let required = options.tokens.as_ref().filter(|tokens| !tokens.is_optional);
+        let tokens = required.map(|tokens| tokens.file.as_path());
+        if args.gateway.tokens.is_none() && !args.gateway.no_tokens {
+            state.check_keeps_tokens(tokens)?;
         }
         let files = args.files_to_consider(&state)?;
         let changed = state.changed(&files)?;
@@ -170,7 +171,8 @@ impl Args {
         let is_gone = |path: &&PathBuf| !path.exists() && state.has_loaded(path);
         let paths: Vec<PathBuf> =
             self.files.iter().filter(|path| !is_gone(path)).cloned().collect();
-        let Files { found, mut others } = find_files(&paths, &self.read.reading(&paths)?.options)?;
+        let Files { found, mut others, .. } =
+            find_files(&paths, &self.read.reading(&paths)?.options)?;
         others.retain(|path| {
             !path.ends_with("topology.toml") && path.iter().all(|part| part != DATA)
         });
@@ -185,10 +187,10 @@ impl Args {
 /// To load the file again would bring back deleted facts, and to go on would serve its old content.
 fn refusal_of_changed(file: &Path, folder: &Folder) -> anyhow::Error {
     anyhow!(
-        "{word} has changed, appeared or got another --graph since the files were loaded, so the database lacks its \
-         content. To load everything again and lose all other changes, delete {}. Otherwise start \
-         with --keep-data, and run `beam load --replace {word}` or `beam load {word}` if you want \
-         its facts",
+        "{word} has changed, appeared or got another --graph since the files were loaded, so the \
+         database lacks its content. To load everything again and lose all other changes, delete \
+         {}. Otherwise start with --keep-data, and run `beam load --replace {word}` or `beam load \
+         {word}` if you want its facts",
         folder.data.display(),
         word = shell_word(file),
     )

@@ -171,11 +171,11 @@ pub fn url_of(path: &Path) -> Option<&str> {
 /// The files that some paths stand for. Fails if one is missing, or its format is unknown.
 pub fn find_files(paths: &[PathBuf], options: &Options) -> Result<Files> {
     let files = find(paths, options)?;
-    if files.found.is_empty() && !paths.is_empty() {
+    if let Some(directory) = files.empty_directories.first() {
         name_others(&files.others);
         bail!(
             "there is no RDF file in {}: names end in {}, .n3 or .zip",
-            Vec::from_iter(paths.iter().map(|path| path.display().to_string())).join(", "),
+            directory.display(),
             Format::NAMES.map(|name| format!(".{name}")).join(", ")
         );
     }

@@ -496,11 +496,18 @@ impl<'p> Plan<'p> {
         let pattern = Pattern { subject: None, predicate: None, object: None, graph };
         self.prepare_to_read(pattern).await?;
         self.reads.record(&pattern);
-        Ok(!Overlay::new(self.source, &self.planned)
-            .lookup(vec![pattern], 1)
-            .await?
-            .facts
-            .is_empty())
+        let facts = Overlay::new(self.source, &self.planned);
+        // A look-up in all named graphs also finds the settings and the shapes.
+        for limit in [1, self.limits.facts_max.min(self.memory.max / size_of::<Fact>())] {
+            let found = facts.lookup(vec![pattern], limit).await?;
+            if found.facts.iter().any(|fact| includes(graph, &fact.graph)) {
+                return Ok(true);
+            }
+            if found.complete {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).

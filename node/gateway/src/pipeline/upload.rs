@@ -124,6 +124,8 @@ pub struct Uploaded {
     has_context: bool,
     /// The name of its first document without facts.
     pub empty_document: Option<String>,
+    /// The number of facts of each of the first documents.
+    pub facts_of_documents: Vec<u64>,
     /// The hash of its documents.
     pub content: blake3::Hasher,
     /// The name of the load in the history, if the body has the names of files.
@@ -314,9 +316,11 @@ async fn name_in_history(
     if names.is_empty() {
         names.extend(uploaded.files.iter().map(String::as_str));
     }
-    let (client, load, mut facts) = (exchange.client()?, NamedLoad::new(), uploaded.facts);
-    for name in names {
-        if let Some(receipt) = client.load_receipt(&load, name, std::mem::take(&mut facts)).await? {
+    let (client, load) = (exchange.client()?, NamedLoad::new());
+    let has_all_counts = uploaded.facts_of_documents.len() == names.len();
+    let counts = if has_all_counts { &uploaded.facts_of_documents[..] } else { &[uploaded.facts] };
+    for (name, facts) in names.into_iter().zip(counts.iter().chain(std::iter::repeat(&0))) {
+        if let Some(receipt) = client.load_receipt(&load, name, *facts).await? {
             transaction.insert(receipt, Some(Receipt::graph())).await?;
         }
     }
@@ -521,6 +525,10 @@ impl Reader<'_> {
         uploaded.has_context |= progress.is_only_context();
         if uploaded.facts == facts_before && !progress.is_only_context() {
             uploaded.empty_document.get_or_insert_with(|| name.to_owned());
+        }
+        uploaded.empty_document = uploaded.empty_document.take().or(progress.empty_member());
+        if uploaded.facts_of_documents.len() <= NAMES_MAX {
+            uploaded.facts_of_documents.push(uploaded.facts - facts_before);
         }
         progress
             .warnings()

@@ -410,6 +410,19 @@ pub async fn query_statement(exchange: &Exchange<'_>, text: &str) -> Result<Stat
     if names_it { Err(refusal) } else { Ok(statement) }
 }
 
+/// The graphs that a parameter names. The forms of queries send their empty fields, too. In an
+/// update, an empty value is a restriction that got lost.
+pub fn graphs_in(
+    exchange: &Exchange<'_>,
+    request: Request,
+    name: &'static str,
+) -> Result<Vec<String>, Problem> {
+    if request == Request::Update && exchange.parameters.all(name).any(str::is_empty) {
+        return Err(Problem::invalid(format!("`{name}` is empty: name a graph, or leave it out")));
+    }
+    Ok(exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect())
+}
+
 /// The text with the dataset, the bindings and the options that the parameters name, and with the
 /// caller's rights.
 pub fn statement(
@@ -421,11 +434,8 @@ pub fn statement(
         Request::Query => ("default-graph-uri", "named-graph-uri"),
         Request::Update => ("using-graph-uri", "using-named-graph-uri"),
     };
-    // Forms send their empty fields, too.
-    let graphs = |name| {
-        exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect()
-    };
-    let dataset = Some(Dataset { default: graphs(default), named: graphs(named) })
+    let graphs = |name| graphs_in(exchange, request, name);
+    let dataset = Some(Dataset { default: graphs(default)?, named: graphs(named)? })
         .filter(|given| *given != Dataset::default());
     let is_union = exchange.parameters.switch("union-default-graph")?;
     // RDF4J and Stardog have these names.

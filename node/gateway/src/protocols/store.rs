@@ -255,13 +255,15 @@ impl Facts for Graphs<'_> {
 
             let Uploaded { facts, triples, prefixes, content, empty_document, .. } =
                 &mut self.uploaded;
-            // The protocol lets a PUT empty a graph.
+            // The protocol lets a PUT empty one graph.
+            let replaces_all = exchange.head.method == Method::PUT
+                && matches!(self.target, Resource::Dataset | Resource::Union);
             let empty = if *facts == 0 { Some("the upload") } else { empty_document.as_deref() };
             if let Some(name) = empty
-                && exchange.parameters.switch("allow-empty")? == Some(false)
+                && !exchange.parameters.switch("allow-empty")?.unwrap_or(!replaces_all)
             {
                 return Err(Problem::invalid(format!(
-                    "{name} has no facts, and would replace those of the graph: allow that with \
+                    "{name} has no facts, and would replace those that are stored: allow that with \
                      allow-empty. Nothing was changed"
                 )));
             }

@@ -71,7 +71,17 @@ pub mod rdf4j {
 
 /// The names with which a caller chooses data, at some route or by a likely guess.
 const RESTRICTING: &[Names] = &[
-    &["database", "db", "version", "since", "plan", "dry-run"],
+    &[
+        "database",
+        "db",
+        "repository",
+        "default-graph",
+        "named-graph",
+        "version",
+        "since",
+        "plan",
+        "dry-run",
+    ],
     &["default-graph-uri", "named-graph-uri", "using-graph-uri", "using-named-graph-uri"],
     &["subj", "pred", "obj", "context", "limit", "offset"],
     VERSION,
@@ -117,12 +127,13 @@ pub fn check(parameters: &Parameters, known: &[Names], unknown: Unknown) -> Resu
     Ok(())
 }
 
-/// Case, `-` and `_` do not count.
+/// Case, `-`, `_` and the brackets of lists do not count.
 fn is_near(name: &str, other: &str) -> bool {
     if name.len() > NAME_BYTES_MAX {
         return false;
     }
-    let [name, other] = [name, other].map(|name| name.to_lowercase().replace(['-', '_'], ""));
+    let [name, other] =
+        [name, other].map(|name| name.to_lowercase().replace(['-', '_', '[', ']'], ""));
     name == other || other.len() >= TYPO_FROM_CHARS && strsim::osa_distance(&name, &other) == 1
 }
 

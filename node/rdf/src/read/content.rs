@@ -24,6 +24,8 @@ pub(super) enum Content {
     Rdf(Format),
     /// RDF in a format that Beam does not read.
     OtherRdf,
+    /// A text that may well be RDF, although its beginning shows no format.
+    Doubtful,
     /// RDF/JSON, which is read only under its name.
     RdfJson,
     /// XML that does not mention the namespace of RDF.
@@ -71,14 +73,28 @@ pub(super) fn choose(
         (Content::Unknown, None) if matches!(extension, "csv" | "tsv") => {
             Err(Refusal(Content::Table))
         }
+        (Content::Unknown | Content::Table, None) if is_doubtful(head) => {
+            Err(Refusal(Content::Doubtful))
+        }
         _ => Err(Refusal(content)),
     }
 }
 
+/// Whether comments fill the whole head, or half of its first lines are facts.
+fn is_doubtful(head: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(head);
+    let lines = Vec::from_iter(statement_lines(&text).take(LINES_MAX));
+    let facts = lines.iter().filter(|line| graph_of_line(line).is_some()).count();
+    if lines.is_empty() { head.len() as u64 >= HEAD_BYTES } else { 2 * facts >= lines.len() }
+}
+
 impl Refusal {
-    /// Whether the text has facts, which a load must not leave out.
+    /// Whether the text may have facts, which a load must not leave out.
     pub(super) fn is_of_rdf(self) -> bool {
-        matches!(self.0, Content::OtherRdf | Content::RdfJson)
+        matches!(
+            self.0,
+            Content::OtherRdf | Content::RdfJson | Content::Doubtful | Content::Binary(_)
+        )
     }
 
     /// `how_to_name` tells the sender how to name a format.
@@ -109,7 +125,7 @@ impl Refusal {
                      {how_to_name}"
                 )
             }
-            Content::Rdf(_) | Content::Unknown => {
+            Content::Rdf(_) | Content::Doubtful | Content::Unknown => {
                 format!(
                     "neither its name nor its content shows an RDF format. If it is RDF, \
                      {how_to_name}"

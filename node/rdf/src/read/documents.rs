@@ -390,6 +390,9 @@ impl Documents {
             ControlFlow::Continue(text) => text,
         };
         let (head, text) = self.head(text).map_err(|error| self.failed(place, &error))?;
+        if named.is_some() && head.trim_ascii().is_empty() {
+            self.progress.found_empty_member(name.clone());
+        }
         let format = match content::choose(&head, named, &extension) {
             Ok(format) if named.is_some() || matches!(Content::of(&head), Content::Rdf(_)) => {
                 format

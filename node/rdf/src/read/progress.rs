@@ -40,6 +40,7 @@ struct Inner {
     undefined_keys: Mutex<BTreeSet<String>>,
     warnings: Mutex<BTreeSet<String>>,
     other_members: Mutex<OtherMembers>,
+    empty_member: Mutex<Option<String>>,
 }
 
 impl Progress {
@@ -87,6 +88,15 @@ impl Progress {
     /// The files of an archive that were passed over so far.
     pub fn other_members(&self) -> OtherMembers {
         locked(&self.0.other_members).clone()
+    }
+
+    /// The first member of an archive that has the name of an RDF file, and no content.
+    pub fn empty_member(&self) -> Option<String> {
+        locked(&self.0.empty_member).clone()
+    }
+
+    pub(super) fn found_empty_member(&self, name: String) {
+        locked(&self.0.empty_member).get_or_insert(name);
     }
 
     /// Whether the file was refused because it is something else, and not because it is damaged.

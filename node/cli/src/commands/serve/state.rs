@@ -8,7 +8,7 @@
 
 use super::folder::Folder;
 use crate::output::logging::note;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use beam_disk::private;
 use beam_load::plural::count;
 use beam_server::local::node_directory;
@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 /// The file with the state. It lies in the directory of the node, so that it is moved and deleted
 /// with the data that it describes.
@@ -51,7 +51,9 @@ pub struct Source {
     /// Relative to the folder of the database if it is below it, because that folder may move.
     name: String,
     bytes: u64,
-    modified: Option<SystemTime>,
+    /// The inode and the time of its last change, which programs cannot set back.
+    #[serde(default)]
+    status: Option<(u64, i64, i64)>,
     blake3: String,
     /// The graph that it was to be loaded into, as the user has named it; empty for none.
     #[serde(default)]
@@ -110,13 +112,15 @@ impl State {
         self.loaded.iter().any(|source| Path::new(&source.name).starts_with(&name))
     }
 
-    /// Fails if the last start has required tokens: a restart must not open the database.
-    pub fn check_needs_no_tokens(&self) -> Result<()> {
+    /// Fails if the last start has had other tokens: a restart must not open the database.
+    pub fn check_keeps_tokens(&self, tokens: Option<&Path>) -> Result<()> {
         let Some(name) = &self.tokens else { return Ok(()) };
-        bail!(
+        ensure!(
+            tokens.is_some_and(|file| self.name_of(file) == *name),
             "this database was served with the tokens of {name}: name that file with --tokens, or \
-             let everybody on this machine read and write with --no-tokens"
-        )
+             serve it without tokens with --no-tokens"
+        );
+        Ok(())
     }
 
     /// Notes the tokens of this start, and lets some changed files count as loaded.
@@ -214,25 +218,21 @@ impl State {
 }
 
 impl Source {
-    /// The content is not read if size and time are as `before`.
+    /// The content is not read if size and status are as `before`.
     fn read(file: &Path, name: String, before: Option<&Source>, graph: &str) -> Result<Source> {
         let metadata = fs::metadata(file)?;
         ensure!(
             metadata.is_file(),
             "it is no regular file; load a pipe with `beam load` while the database runs"
         );
-        let (bytes, modified) = (
-            metadata.len(),
-            metadata.modified().ok().filter(|time| *time > SystemTime::UNIX_EPOCH),
-        );
-        let is_untouched = |before: &&Source| {
-            modified.is_some() && (before.bytes, before.modified) == (bytes, modified)
-        };
+        let bytes = metadata.len();
+        let status = Some((metadata.ino(), metadata.ctime(), metadata.ctime_nsec()));
+        let is_untouched = |before: &&Source| (before.bytes, before.status) == (bytes, status);
         let blake3 = match before.filter(is_untouched) {
             Some(before) => before.blake3.clone(),
             None => blake3::Hasher::new().update_reader(File::open(file)?)?.finalize().to_string(),
         };
-        Ok(Source { name, bytes, modified, blake3, graph: Some(graph.to_owned()) })
+        Ok(Source { name, bytes, status, blake3, graph: Some(graph.to_owned()) })
     }
 }
 

@@ -214,6 +214,10 @@ impl<'a> Text<'a> {
                 "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and \
                  using-named-graph-uri"
             }
+            Operation::Clear(graphs) if !matches!(graphs, algebra::Graphs::One(_)) => {
+                "using-graph-uri and using-named-graph-uri do not restrict CLEAR and DROP: write \
+                 CLEAR GRAPH, or send the update without them"
+            }
             Operation::Modify(modify) if modify.using.is_some() => {
                 "the update has USING or WITH, and the request names a dataset, too: keep only one"
             }

@@ -4,7 +4,7 @@
 use crate::limits::meter::Meter;
 use crate::{QueryError, Result};
 use beam_rdf::convert::check_iri;
-use beam_sparql::algebra::{Name, Operation, Quads, TriplePattern};
+use beam_sparql::algebra::{Graphs, Name, Operation, Quads, TriplePattern};
 use beam_wire::message::request::TemplateGraphs;
 
 /// GRAPH and WITH take precedence.
@@ -20,6 +20,11 @@ pub(super) fn give(
         Operation::Modify(modify) => {
             place(&mut modify.delete, delete, meter)?;
             place(&mut modify.insert, insert.as_slice(), meter)
+        }
+        Operation::Clear(Graphs::Default | Graphs::Named | Graphs::All) if !delete.is_empty() => {
+            let why = "remove-graph-uri does not restrict CLEAR and DROP: write CLEAR GRAPH, or \
+                       send the update without it";
+            Err(QueryError::Invalid(why.into()))
         }
         _ => Ok(()),
     }

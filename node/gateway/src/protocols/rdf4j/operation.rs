@@ -130,12 +130,7 @@ pub async fn statement(
         .one("insert-graph-uri")?
         .filter(|iri| !iri.is_empty())
         .map(str::to_owned);
-    let mut delete: Vec<String> = exchange
-        .parameters
-        .all("remove-graph-uri")
-        .filter(|iri| !iri.is_empty())
-        .map(str::to_owned)
-        .collect();
+    let mut delete = sparql::graphs_in(exchange, request, "remove-graph-uri")?;
 
     let default_graphs =
         statement.scope.dataset.iter_mut().flat_map(|dataset| &mut dataset.default);

@@ -245,6 +245,13 @@ impl Facts for Statements<'_> {
                 tokio::task::yield_now().await;
             }
             drop(batches);
+            let replaces_all = exchange.head.method == Method::PUT && selection.graphs.is_empty();
+            if replaces_all && count == 0 && !draft.is_repeat {
+                return Err(Problem::invalid(
+                    "the upload has no facts, and would empty the repository: use DELETE for \
+                     that. Nothing was changed",
+                ));
+            }
             self.findings = uploaded.findings.clone();
 
             let request = request(exchange, selection, &uploaded);
