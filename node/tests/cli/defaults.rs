@@ -254,7 +254,7 @@ fn no_part_of_an_input_is_missing_in_silence() {
     for content in [&tar[..], commented.as_bytes(), damaged.as_bytes()] {
         served.write("d/a.nt", fact);
         served.write("d/part-1", content);
-        fails(&served.run("load d"), 1, &["part-1"]);
+        fails(&served.run("load --replace d"), 1, &["part-1"]);
     }
 }
 

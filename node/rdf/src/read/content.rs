@@ -80,8 +80,11 @@ pub(super) fn choose(
     }
 }
 
-/// Whether comments fill the whole head, or half of its first lines are facts.
+/// Whether comments fill the whole head of a text, or half of its first lines are facts.
 fn is_doubtful(head: &[u8]) -> bool {
+    if head.contains(&0) {
+        return false;
+    }
     let text = String::from_utf8_lossy(head);
     let lines = Vec::from_iter(statement_lines(&text).take(LINES_MAX));
     let facts = lines.iter().filter(|line| graph_of_line(line).is_some()).count();

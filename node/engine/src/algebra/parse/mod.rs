@@ -166,6 +166,7 @@ impl<'a> Text<'a> {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let update = beam_sparql::parse_update(self.sparql, &self.options(&bound, meter))
                 .map_err(|e| refusal(e, meter))?;
+            self.check_dataset_is_used(&update.operations)?;
             let mut operations = Vec::with_capacity(update.operations.len());
             let mut written = BTreeMap::new();
             for (place, mut operation) in update.operations.into_iter().enumerate() {
@@ -206,6 +207,18 @@ impl<'a> Text<'a> {
         }
     }
 
+    /// A dataset is for patterns. Beside none, it was meant to restrict the CLEAR.
+    fn check_dataset_is_used(&self, operations: &[Operation]) -> Result<(), QueryError> {
+        let has_pattern = operations.iter().any(|own| matches!(own, Operation::Modify(_)));
+        let clears_many = |own: &Operation| matches!(own, Operation::Clear(graphs) if !matches!(graphs, algebra::Graphs::One(_)));
+        if self.dataset.is_some() && !has_pattern && operations.iter().any(clears_many) {
+            let why = "using-graph-uri and using-named-graph-uri do not restrict CLEAR and DROP: \
+                       write CLEAR GRAPH, or send the update without them";
+            return Err(QueryError::Invalid(why.into()));
+        }
+        Ok(())
+    }
+
     fn give_dataset(&self, operation: &mut Operation, meter: &Meter<'_>) -> Result<(), QueryError> {
         let conflict = match operation {
             _ if self.dataset.is_none() => return Ok(()),
@@ -213,10 +226,6 @@ impl<'a> Text<'a> {
             Operation::Transfer { .. } => {
                 "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and \
                  using-named-graph-uri"
-            }
-            Operation::Clear(graphs) if !matches!(graphs, algebra::Graphs::One(_)) => {
-                "using-graph-uri and using-named-graph-uri do not restrict CLEAR and DROP: write \
-                 CLEAR GRAPH, or send the update without them"
             }
             Operation::Modify(modify) if modify.using.is_some() => {
                 "the update has USING or WITH, and the request names a dataset, too: keep only one"
