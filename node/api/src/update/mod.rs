@@ -342,8 +342,11 @@ pub(crate) fn omissions(
     web: Option<&Arc<dyn Web>>,
     options: &UpdateOptions,
 ) -> Omissions {
-    let ignored_keys = web.filter(|_| options.reports_keys).map(|web| web.ignored_keys());
-    Omissions { unusable, ignored_keys: ignored_keys.unwrap_or_default() }
+    let ignored_keys = match web {
+        Some(web) if options.reports_keys => web.ignored_keys(),
+        _ => Vec::new(),
+    };
+    Omissions { unusable, ignored_keys }
 }
 
 fn invalid_term(error: TermError) -> CallError {

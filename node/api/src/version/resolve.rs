@@ -33,8 +33,14 @@ pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
     now + (left - REASON_BEFORE.min(left / 10))
 }
 
-fn as_latest(Tail { reply, notice }: Tail) -> Result<Version, CallError> {
-    notice.as_ref().map_or(Ok(()), Behind::check_latest).map(|()| reply)
+/// Decides whether the end of a log that is behind may be used.
+type Check = fn(&Behind) -> Result<(), CallError>;
+
+fn checked(
+    Tail { reply, notice }: Tail,
+    check: impl FnOnce(&Behind) -> Result<(), CallError>,
+) -> Result<Version, CallError> {
+    notice.as_ref().map_or(Ok(()), check).map(|()| reply)
 }
 
 impl Versions {
@@ -79,11 +85,7 @@ impl Versions {
         position: Position,
         deadline: Instant,
     ) -> Result<Version, CallError> {
-        if position != Position::Latest {
-            return self.resolve(position, deadline).await;
-        }
-        let _waiting = self.admission.version()?;
-        Box::pin(self.confirmed_latest(deadline)).await
+        self.resolve_checked(position, Behind::check_latest, deadline).await
     }
 
     /// The same, with the errors of [`Versions::latest_for_update`].
@@ -92,11 +94,20 @@ impl Versions {
         position: Position,
         deadline: Instant,
     ) -> Result<Version, CallError> {
+        self.resolve_checked(position, Behind::check_update, deadline).await
+    }
+
+    async fn resolve_checked(
+        &self,
+        position: Position,
+        check: Check,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         if position != Position::Latest {
             return self.resolve(position, deadline).await;
         }
         let _waiting = self.admission.version()?;
-        Box::pin(self.latest_for_update(deadline)).await
+        checked(Box::pin(self.ask_log(&self.confirmed, deadline)).await?, check)
     }
 
     /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a
@@ -158,26 +169,19 @@ impl Versions {
         age: Duration,
         deadline: Instant,
     ) -> Result<Version, CallError> {
-        let Tail { reply, notice } = self.ask_log(&self.confirmed, deadline).await?;
         let check = |behind: &Behind| behind.check_age(age).or_else(|_| behind.check_latest());
-        notice.as_ref().map_or(Ok(()), check).map(|()| reply)
+        checked(self.ask_log(&self.confirmed, deadline).await?, check)
     }
 
-    /// The same, unless that is known to be old: at a fenced site, or a standby that has stopped.
-    pub(crate) async fn confirmed_latest(&self, deadline: Instant) -> Result<Version, CallError> {
-        as_latest(self.ask_log(&self.confirmed, deadline).await?)
-    }
-
-    /// The same for an update, which such a site refuses as a write.
+    /// The same for an update, which a fenced site or a stopped standby refuses as a write.
     pub(crate) async fn latest_for_update(&self, deadline: Instant) -> Result<Version, CallError> {
-        let Tail { reply, notice } = self.ask_log(&self.confirmed, deadline).await?;
-        notice.as_ref().map_or(Ok(()), Behind::check_update).map(|()| reply)
+        checked(self.ask_log(&self.confirmed, deadline).await?, Behind::check_update)
     }
 
     /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a
     /// little older.
     pub(crate) async fn latest(&self, deadline: Instant) -> Result<Version, CallError> {
-        as_latest(self.ask_log(&self.latest, deadline).await?)
+        checked(self.ask_log(&self.latest, deadline).await?, Behind::check_latest)
     }
 
     pub(super) async fn ask_log(

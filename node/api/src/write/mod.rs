@@ -17,8 +17,8 @@
 //!
 //! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds
 //! at the commit, or the entry has a conflict. The same goes for a route's [`Recheck`]. [`decide`]
-//! says what follows a verdict, without I/O,
-//! and [`run`] has the only retry loop. All attempts have one id, so at most one of them commits.
+//! says what follows a verdict, without I/O, and [`run`] has the only retry loop. All attempts have
+//! one id, so at most one of them commits.
 //!
 //! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by
 //! themselves. Entries and parts get the envelope of their database here, and nowhere else.

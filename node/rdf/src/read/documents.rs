@@ -314,7 +314,8 @@ impl Documents {
             None => return Ok(ControlFlow::Continue(text)),
         };
         // These formats have graphs, and no relative IRIs.
-        let graph = self.options.graph.clone().filter(|_| !self.options.keeps_default_graph);
+        let graph =
+            if self.options.keeps_default_graph { None } else { self.options.graph.clone() };
         let source = Arc::new(Source { graph, ..self.source(self.name(place)) });
         Ok(ControlFlow::Break(Document { source, parser, directory: None }))
     }

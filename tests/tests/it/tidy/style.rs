@@ -11,7 +11,7 @@ const COLUMNS: usize = 100;
 const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
     ("bench", 4),
     ("client", 9),
-    ("node/api", 4),
+    ("node/api", 3),
     ("node/backup", 24),
     ("node/cli", 10),
     ("node/control", 9),
@@ -22,7 +22,7 @@ const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
     ("node/geo", 2),
     ("node/load", 5),
     ("node/log", 28),
-    ("node/rdf", 28),
+    ("node/rdf", 27),
     ("node/remote", 2),
     ("node/server", 4),
     ("node/shacl", 5),

@@ -210,7 +210,10 @@ impl<'a> Text<'a> {
     /// A dataset is for patterns. Beside none, it was meant to restrict the CLEAR.
     fn check_dataset_is_used(&self, operations: &[Operation]) -> Result<(), QueryError> {
         let has_pattern = operations.iter().any(|own| matches!(own, Operation::Modify(_)));
-        let clears_many = |own: &Operation| matches!(own, Operation::Clear(graphs) if !matches!(graphs, algebra::Graphs::One(_)));
+        let clears_many = |own: &Operation| match own {
+            Operation::Clear(graphs) => !matches!(graphs, algebra::Graphs::One(_)),
+            _ => false,
+        };
         if self.dataset.is_some() && !has_pattern && operations.iter().any(clears_many) {
             let why = "using-graph-uri and using-named-graph-uri do not restrict CLEAR and DROP: \
                        write CLEAR GRAPH, or send the update without them";
