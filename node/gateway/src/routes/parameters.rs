@@ -2,7 +2,7 @@
 //!
 //! An ignored parameter may have been meant to restrict a request. So a write refuses all that it
 //! does not know. Clients add their own parameters to reads, so a read refuses only those that
-//! would restrict it elsewhere, and near misses.
+//! would restrict it elsewhere, near misses, and bindings that lack their `$`.
 
 use crate::http::parameters::Parameters;
 use crate::http::problem::Problem;
@@ -119,9 +119,12 @@ pub fn check(parameters: &Parameters, known: &[Names], unknown: Unknown) -> Resu
 
     let others =
         parameters.pairs().filter(|(name, value)| !is_known(name) && !is_empty_field(name, value));
-    for (number, (name, _)) in others.enumerate() {
+    for (number, (name, value)) in others.enumerate() {
+        if is_known("$") && value.starts_with(['<', '"']) && !may_restrict(name) {
+            return Err(refusal(name, &format!("to bind a variable, write ${}", shortened(name))));
+        }
         if unknown == Unknown::Refused || number == IGNORED_MAX || may_restrict(name) {
-            return Err(refusal(name, known()));
+            return Err(refusal(name, &advice(name, known())));
         }
     }
     Ok(())
@@ -137,17 +140,23 @@ fn is_near(name: &str, other: &str) -> bool {
     name == other || other.len() >= TYPO_FROM_CHARS && strsim::osa_distance(&name, &other) == 1
 }
 
-fn refusal(name: &str, known: impl Iterator<Item = &'static str>) -> Problem {
+fn refusal(name: &str, advice: &str) -> Problem {
+    Problem::invalid(format!("the parameter {:?} is unknown: {advice}", shortened(name)))
+}
+
+fn shortened(name: &str) -> String {
+    name.chars().take(100).collect()
+}
+
+fn advice(name: &str, known: impl Iterator<Item = &'static str>) -> String {
     let mut known = Vec::from_iter(known.filter(|own| *own != "dialect"));
     known.sort_unstable();
     known.dedup();
-    let advice = match known.iter().find(|own| is_near(name, own)) {
+    match known.iter().find(|own| is_near(name, own)) {
         Some(meant) => format!("write {meant}"),
         None if matches!(name, "database" | "db") => {
             "the URLs of a database begin with /db/NAME".into()
         }
         None => format!("use only {}", known.join(", ").replace('$', "$NAME")),
-    };
-    let name: String = name.chars().take(100).collect();
-    Problem::invalid(format!("the parameter {name:?} is unknown: {advice}"))
+    }
 }
