@@ -1,6 +1,7 @@
 //! A load in many transactions, each of which may have the facts of many files. Errors and
 //! interruptions still go by file.
 
+use crate::begun::{self, HAS_NODE};
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Start, Summary, name_in_history};
 use crate::journal::Journal;
@@ -11,7 +12,7 @@ use crate::undo::undo;
 use crate::{Interrupted, Temporary, whole};
 use anyhow::{Result, anyhow};
 use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, SHAPES_GRAPH};
-use beam_client::{LoadError, LoadOptions, LoadProgress};
+use beam_client::{LoadError, LoadOptions, LoadProgress, Statement};
 use beam_client_core::LoadId;
 use beam_client_core::NamedLoad;
 use beam_client_core::internal::ClientErrorInternals;
@@ -21,6 +22,7 @@ use beam_client_core::internal::NamedLoadCalls;
 use beam_client_core::internal::ProofCalls;
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::read::{FileNumber, Numbering, Progress, Quad, Quads, file_name};
+use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term};
 use futures::stream;
 use indicatif::HumanCount;
@@ -145,6 +147,10 @@ impl<'a> Load<'a> {
         let is_whole = whole::is_needed(&self.job, self.client);
         let (is_whole, contexts) = futures::join!(is_whole, self.client.contexts_for_load());
         self.job.reading.options.contexts.stored = Arc::new(contexts);
+        if let Some(own) = &self.job.settings.record {
+            let has_node = async |label| has_node(self.client, label).await;
+            begun::check(&self.job, (!is_whole).then_some(own), has_node).await?;
+        }
         if is_whole {
             self.summary = whole::run(&self.job, &self.numbers, self.client, &self.named).await?;
             return Ok(());
@@ -344,6 +350,7 @@ impl<'a> Load<'a> {
             self.end_files(rest, file)?;
             if self.files_of_shapes.is_none_or(|(first, _)| file <= first) {
                 self.journal.reach(
+                    &self.job.files[file],
                     end,
                     loaded.version,
                     rest.file(end.file).number.get(),
@@ -530,6 +537,11 @@ impl<'a> Load<'a> {
             }
         }
     }
+}
+
+async fn has_node(client: &Client, label: String) -> Result<bool> {
+    let ask = Statement::new(own_statement(HAS_NODE)).bind("node", Term::Blank(label));
+    Ok(client.query_statement(&ask, Position::Latest).await?.boolean() == Some(true))
 }
 
 fn is_temporary(error: &ClientError) -> bool {

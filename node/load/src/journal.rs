@@ -2,13 +2,13 @@
 
 use crate::job::{Job, Observer};
 use crate::plural::count;
-use crate::record::{FilesHash, Record, RecordFile};
+use crate::record::{Begun, FilesHash, Record, RecordFile};
 use anyhow::{Result, anyhow};
 use beam_client::{Client, Version};
 use beam_client_core::{LoadId, NamedLoad, Proof};
 use beam_rdf::batch::FactPosition;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -115,6 +115,7 @@ impl Journal {
     /// All facts of the file before `mark` are loaded.
     pub fn reach(
         &mut self,
+        path: &Path,
         mark: &FactPosition,
         version: Option<Version>,
         file_number: Option<u64>,
@@ -122,6 +123,9 @@ impl Journal {
     ) {
         self.record.reach(mark, version);
         self.record.file_number = file_number;
+        if self.record.begun.is_none() && file_number.is_some() {
+            self.record.begun = mark.node.clone().and_then(|node| Begun::new(path, node));
+        }
         if now >= self.save_at {
             self.save_at = now + SAVE_EVERY;
             self.save();

@@ -6,6 +6,7 @@
 //! each patch of a source exactly once.
 
 mod batched;
+pub mod begun;
 pub mod files;
 mod findings;
 mod job;

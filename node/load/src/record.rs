@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::{self};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How far a load is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +46,34 @@ pub struct Record {
     /// That load also has earlier files, which the job no longer names.
     #[serde(default)]
     pub has_other_files: bool,
+    /// The next file, if blank nodes of it are loaded.
+    pub begun: Option<Begun>,
+}
+
+/// A file of which a part with blank nodes is loaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Begun {
+    /// Its canonical path.
+    path: String,
+    /// Its size and the time of its last change.
+    status: (u64, SystemTime),
+    /// The label of one of those nodes.
+    pub node: String,
+}
+
+impl Begun {
+    /// The file as it is now; none if it has no name on this machine.
+    pub fn new(path: &Path, node: String) -> Option<Begun> {
+        let metadata = fs::metadata(path).ok()?;
+        let path = path.canonicalize().ok()?.to_string_lossy().into_owned();
+        Some(Begun { path, status: (metadata.len(), metadata.modified().ok()?), node })
+    }
+
+    /// Whether this is the same file after a change.
+    pub fn has_become(&self, path: &Path) -> bool {
+        let now = Begun::new(path, String::new());
+        now.is_some_and(|now| now.path == self.path && now.status != self.status)
+    }
 }
 
 impl Record {
@@ -70,6 +98,7 @@ impl Record {
         self.facts = 0;
         self.facts_hash.clear();
         self.file_number = None;
+        self.begun = None;
     }
 
     /// The proof of all that is loaded; none if nothing is.
@@ -150,7 +179,7 @@ impl FilesHash {
 }
 
 /// Where the record of a command is.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordFile(PathBuf);
 
 impl RecordFile {
@@ -158,6 +187,12 @@ impl RecordFile {
     /// the user has no such directory.
     pub fn of_command(arguments: &str) -> Option<RecordFile> {
         Some(RecordFile::new(&directory()?, arguments))
+    }
+
+    /// The records of all interrupted commands of the user.
+    pub(crate) fn all() -> impl Iterator<Item = RecordFile> {
+        let entries = directory().and_then(|directory| fs::read_dir(directory).ok());
+        entries.into_iter().flatten().flatten().map(|entry| RecordFile(entry.path()))
     }
 
     fn new(directory: &Path, arguments: &str) -> RecordFile {
@@ -220,7 +255,7 @@ mod tests {
     fn mark(facts: u64, object: Term, graph: Option<Term>) -> FactPosition {
         let iri = |text: &str| Term::Iri(text.into());
         let sample = Quad { fact: [Term::Blank("0f-1".into()), iri("x:p"), object], graph };
-        FactPosition { file: 0, facts, hash: format!("hash of {facts}"), sample }
+        FactPosition { file: 0, facts, hash: format!("hash of {facts}"), sample, node: None }
     }
 
     #[test]

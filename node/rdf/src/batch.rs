@@ -9,7 +9,7 @@ mod fill;
 use super::read::{CHUNK_BYTES, Quad, Quads, ReadError};
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
-use beam_wire::internal::EnvInternals;
+use beam_wire::internal::{BuilderInternals, EnvInternals};
 use fill::{Filled, Outcome, Piece, Rules};
 use futures::stream::{self, Stream, StreamExt};
 use std::collections::VecDeque;
@@ -44,6 +44,8 @@ pub struct FactPosition {
     pub hash: String,
     /// The first fact of the last batch.
     pub sample: Quad,
+    /// The label of a blank node in one of the file's batches.
+    pub node: Option<String>,
 }
 
 /// An error, with the number of facts before it.
@@ -94,6 +96,7 @@ struct Tally {
     file: usize,
     taken: u64,
     hash: u128,
+    node: Option<String>,
     report: Option<Report>,
     shapes: Option<Sender<(usize, Quad)>>,
     has_failed: bool,
@@ -276,7 +279,7 @@ impl Tally {
     fn count(&mut self, Filled { builder, parts, sample }: Filled) -> Batch {
         for part in &parts {
             if part.file != self.file {
-                (self.file, self.taken, self.hash) = (part.file, 0, 0);
+                (self.file, self.taken, self.hash, self.node) = (part.file, 0, 0, None);
             }
             self.taken += part.read;
             self.hash = self.hash.wrapping_add(part.hash);
@@ -287,8 +290,11 @@ impl Tally {
             .zip(ends)
             .map(|(part, end)| (part.file, (end - part.facts_before) as u64))
             .collect();
-        let end =
-            FactPosition { file: self.file, facts: self.taken, hash: self.hash_text(), sample };
+        if self.node.is_none() {
+            self.node = builder.last_blank().map(str::to_owned);
+        }
+        let (hash, node) = (self.hash_text(), self.node.clone());
+        let end = FactPosition { file: self.file, facts: self.taken, hash, sample, node };
         Batch { builder, read: parts.iter().map(|part| part.read).sum(), files, end }
     }
 

@@ -103,6 +103,15 @@ fn zip(members: &[(&str, &str)]) -> Vec<u8> {
 }
 
 #[test]
+fn a_binding_without_its_dollar_is_refused() {
+    let served = Served::start(&[]);
+    let ask = |more| served.http(&format!("GET /sparql?query=ASK%7B?s%20?p%20?o%7D&{more}"), "");
+    answers(&ask("s=%3Curn:ann%3E"), 400, "write $s");
+    answers(&ask("o=%22Ann%22"), 400, "write $o");
+    answers(&ask("client=yasgui"), 200, "false");
+}
+
+#[test]
 fn a_gateway_without_tokens_serves_no_proxy() {
     let served = Served::start(&["--all-users"]);
     answers(&served.http("GET /sparql?query=ASK%7B%7D", ""), 200, "true");
@@ -394,6 +403,28 @@ fn a_corrected_file_is_loaded_once() {
         &["has changed", "beam revert load-", "--restart"],
     );
     assert_eq!(served.objects(), "b old");
+}
+
+#[test]
+fn another_command_does_not_load_a_corrected_file_beside_its_old_part() {
+    let served = Served::start(&[]);
+    let lines = String::from_iter((0..50).map(|n| format!("_:b{n} <urn:amount> 1 .\n")));
+    served.write("b.ttl", format!("{lines}_:c <urn:amount> one ."));
+    served.write("a.ttl", "<urn:a> <urn:p> 1 .");
+    let failed = text(&served.run("load b.ttl --batch 10"));
+    let load = failed.split_whitespace().find(|word| word.starts_with("load-")).unwrap();
+    served.write("b.ttl", format!("{lines}_:c <urn:amount> 1 ."));
+
+    let others = ["load b.ttl --url URL", "load a.ttl b.ttl"];
+    for line in others {
+        fails(&served.run(line), 1, &["b.ttl has changed", &format!("beam revert {load}")]);
+    }
+    assert_eq!(served.sum(), "50");
+    succeeds(&served.run(&format!("revert {load} --yes")));
+    for line in others {
+        succeeds(&served.run(line));
+        assert_eq!(served.sum(), "51", "{line}");
+    }
 }
 
 #[test]

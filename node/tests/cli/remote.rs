@@ -205,7 +205,7 @@ fn wrong_credentials_are_named(site: &Site, reader: &str) {
         2,
         &["--stats does not work through a gateway", "BEAM_URL"],
     );
-    fails(&site.remote(&["load", "zoo.trig", "--restart"]), 2, &["--restart"]);
+    fails(&site.remote(&["load", "zoo.trig", "--no-wait"]), 2, &["--no-wait"]);
     fails(&site.remote(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
     fails(&site.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
     let topology = site.server.path().join("topology.toml");

@@ -73,7 +73,7 @@ fn at_least_one(text: &str) -> Result<usize, String> {
 }
 
 impl DatabaseCommand for Args {
-    const NEED_NODES: &[&str] = &["compare", "restart", "batch", "no-wait", "in-flight"];
+    const NEED_NODES: &[&str] = &["compare", "batch", "no-wait", "in-flight"];
     /// The options for reading, and the local files: a missing one or an unknown format fails
     /// before anything is loaded.
     type Prepared = (Reading, Files);

@@ -139,6 +139,15 @@ pub impl Builder {
         self.inserts.insert(fact);
     }
 
+    /// The label of the blank node that was added last.
+    fn last_blank(&self) -> Option<&str> {
+        let blanks = self.numbers.iter().filter_map(|(term, number)| match term {
+            Term::Blank(label) => Some((number, label.as_str())),
+            _ => None,
+        });
+        blanks.max().map(|(_, label)| label)
+    }
+
     /// The number of a term, which is added if it is new. A transaction is invalid unless the term
     /// is valid, and a fact has it.
     fn number_of(&mut self, term: Term) -> u32 {

@@ -1,10 +1,13 @@
 //! Reads the files of a load, and sends their facts to a gateway as one transaction.
 
 use super::upload::Upload;
-use super::{Gateway, json};
+use super::{Gateway, json, results};
+use crate::client::{At, Results};
 use anyhow::Result;
+use beam_load::begun::{self, HAS_NODE};
 use beam_load::{Interrupted, Job, Numbers, Summary, whole};
 use beam_rdf::read::StoredContexts;
+use beam_wire::message::api::Shape;
 use reqwest::{Method, StatusCode};
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -30,6 +33,7 @@ pub async fn run(
 async fn send(gateway: &Gateway, mut job: Job, key: String) -> Result<Summary> {
     // A wrong URL or token shows here, before any file is read.
     gateway.read(gateway.request(Method::GET, gateway.outcome_url(&key))).await?;
+    begun::check(&job, None, async |label| has_node(gateway, &label).await).await?;
     job.reading.options.contexts.stored = Arc::new(stored_contexts(gateway).await);
 
     // Reading a file or a pipe may block, and Ctrl-C must still be noticed.
@@ -43,6 +47,12 @@ async fn send(gateway: &Gateway, mut job: Job, key: String) -> Result<Summary> {
         sent
     };
     gateway.env().blocking(send_all).await
+}
+
+async fn has_node(gateway: &Gateway, label: &str) -> Result<bool> {
+    let url = gateway.url("sparql", &[("at", "latest"), ("$node", &format!("_:{label}"))]);
+    let response = gateway.read(gateway.query_for_result(url, HAS_NODE.into())).await?;
+    Ok(*results::receive(gateway, response, At::latest()).await?.shape() == Shape::Boolean(true))
 }
 
 /// A gateway of release 0.2.0 has no such route, and its database no contexts.
