@@ -53,9 +53,9 @@ pub struct Record {
 /// A file of which a part with blank nodes is loaded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begun {
-    /// Its canonical path.
+    /// The canonical path of the file.
     path: String,
-    /// Its size and the time of its last change.
+    /// The size of the file and the time of its last change.
     status: (u64, SystemTime),
     /// The label of one of those nodes.
     pub node: String,
