@@ -34,8 +34,8 @@ pub use library::texts::language_matches;
 pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};
 pub use values::{
-    Accumulator, Aggregate, Cell, List, Number, Operand, Operator, Spread, Statistic, Value,
-    append_sort_key, binary, minus, plus, sort_key, term_bytes,
+    Accumulator, Aggregate, Cell, FloatSum, List, Number, Operand, Operator, Spread, Statistic,
+    Value, Width, append_sort_key, binary, minus, plus, sort_key, term_bytes,
 };
 
 /// The IRI of the function for [`usual_case`].

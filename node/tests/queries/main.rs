@@ -16,6 +16,7 @@ mod search;
 mod shapes;
 mod shapes_generated;
 mod split;
+mod sums;
 mod sweeps;
 mod threads;
 mod union;

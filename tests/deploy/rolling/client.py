@@ -26,6 +26,9 @@ STAR = "SELECT (SUM(?age) AS ?n) { ?p <urn:team> ?t; <urn:age> ?age } GROUP BY ?
 ANSWERS = {
     JOIN: "9",
     STAR: "14850 14950 15050",
+    "SELECT (SUM(?x) AS ?n) { ?p <urn:team> ?t; <urn:age> ?age BIND(?age / 2e0 AS ?x) } GROUP BY ?t ORDER BY ?t": (
+        "7425 7475 7525"
+    ),
     "SELECT (COUNT(*) AS ?n) { <urn:p280> <urn:knows>+ ?p }": "20",
     "SELECT ?a { ?a <urn:knows> ?b FILTER NOT EXISTS { ?b a <urn:Person> } }": "urn:p299",
     "SELECT ?age { ?p <urn:team> <urn:t0> OPTIONAL { ?p <urn:age> ?age } } ORDER BY DESC(?age) LIMIT 2": "297 294",

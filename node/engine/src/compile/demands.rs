@@ -174,8 +174,7 @@ fn of_comparison(operator: Operator, constant: &Constant) -> Option<Vec<IdRange>
             between(&[Family::Boolean], operator, [truth.into(); 2])
         }
         Scalar::Value(InlineValue::Time(family, time)) => {
-            // A comparison that depends on a missing zone is not true, so UTC may stand for that
-            // zone.
+            // A missing zone is UTC, or else a comparison that depends on it is not true.
             let bounds = [time.seconds as f64; 2];
             if INSTANTS.contains(&family) {
                 between(INSTANTS, operator, bounds)

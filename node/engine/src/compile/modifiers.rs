@@ -196,7 +196,7 @@ impl Compiler<'_> {
         block.maybe |= &results.into_iter().collect();
         block.reads_graph &= !variables.is_empty();
         Ok(self.sealed(block, &group.keys.clone(), |this, input| {
-            // Even a sum depends on the order of its rows, if they have floating-point numbers.
+            // Even MIN depends on the order of its rows, if they have equal values.
             let only_counts = group.only_counts();
             this.reruns = if only_counts { this.reruns } else { Reruns::Differ };
             let is_set = group.aggregates.iter().all(Aggregation::ignores_repeats);
@@ -261,7 +261,7 @@ fn partial_call(aggregation: &Aggregation) -> Option<FilterText> {
         .as_ref()?;
     let keyword = match aggregation.function {
         Function::Count => "COUNT",
-        Function::Other(Aggregate::Sum | Aggregate::Avg) => "SUM",
+        Function::Other(Aggregate::Sum | Aggregate::PartialSum | Aggregate::Avg) => "SUM",
         Function::Other(Aggregate::Min) => "MIN",
         Function::Other(Aggregate::Max) => "MAX",
         _ => return None,

@@ -40,7 +40,7 @@ impl Compiler<'_> {
         else {
             return Ok(None);
         };
-        // Views would not add floating-point numbers in one order, nor pick the same samples.
+        // Views would not pick the same samples, nor the same one of equal values.
         if self.cx.options.repeatable && survey.depends_on_order {
             return Ok(None);
         }
@@ -195,6 +195,10 @@ impl Levels {
             argument: Some(value(variable)),
             distinct: false,
         };
+        let partial_sum = || {
+            let iri = oxrdf::NamedNode::new_unchecked(beam_functions::Aggregate::PARTIAL_SUM);
+            AggregateFunction::Named(iri)
+        };
         let zero = || Expression::Literal(0.into());
         let is_positive = |variable: &Variable| {
             Expression::Compare(Operator::Greater, Box::new([value(variable), zero()]))
@@ -223,7 +227,11 @@ impl Levels {
                     ));
                     upper.push((sum, over(AggregateFunction::Sum, &part)));
                     upper.push((count, over(AggregateFunction::Sum, &rows)));
-                    of_partition.function = AggregateFunction::Sum;
+                    of_partition.function = partial_sum();
+                }
+                AggregateFunction::Sum => {
+                    upper.push((result.clone(), over(AggregateFunction::Sum, &part)));
+                    of_partition.function = partial_sum();
                 }
                 AggregateFunction::Count => {
                     upper.push((result.clone(), over(AggregateFunction::Sum, &part)))

@@ -311,7 +311,7 @@ fn aggregate_text(Aggregate { function, argument, distinct }: &Aggregate) -> Str
                 Literal::new_simple_literal(separator)
             );
         }
-        AggregateFunction::Named(_) => unreachable!("no view can compute it"),
+        AggregateFunction::Named(iri) => return format!("{iri}({argument})"),
     };
     format!("{keyword}({argument})")
 }

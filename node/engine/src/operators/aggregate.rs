@@ -1,9 +1,11 @@
 //! One aggregate of all groups.
 //!
-//! Sums and extremes are [values](crate::rows::values) in a column. What these cannot take, such as
-//! a long text or a number of a hundred digits, goes to an accumulator of `beam-functions` for its
-//! group. In the end, the value joins that accumulator, if there is one. Accumulators take no
-//! further rows once they have filled the memory. Those rows are [deferred](super::deferred).
+//! [Sums](sum) and extremes are [values](crate::rows::values) in a column. What these cannot take,
+//! such as a long text or a number of a hundred digits, goes to an accumulator of `beam-functions`
+//! for its group. In the end, the value joins that accumulator, if there is one. Accumulators take
+//! no further rows once they have filled the memory. Those rows are [deferred](super::deferred).
+
+mod sum;
 
 use super::deferred::by_group;
 use super::distinct::first_rows;
@@ -24,12 +26,11 @@ use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::keys::KeySet;
 use crate::rows::terms::EncodedTerms;
 use crate::rows::values::Scalar;
-use beam_functions::{Accumulator, Aggregate, Cell, Operator};
+use beam_functions::{Accumulator, Aggregate, FloatSum};
 use beam_segments::numbering::ABSENT;
-use beam_wire::TermId;
 use foldhash::{HashMap, HashSet};
 use futures::TryStreamExt;
-use oxrdf::{Literal, Term};
+use oxrdf::Term;
 use std::cmp::Ordering;
 use std::ops::Range;
 
@@ -52,6 +53,8 @@ pub struct State<'a> {
     ids: Vec<Id>,
     /// Unknown before the first value, and an error once the aggregate has failed.
     values: Vec<Scalar>,
+    /// The finite floats and doubles of a sum. The column is empty until a group has one.
+    floats: Vec<Option<FloatSum>>,
     accumulators: Vec<Option<Box<Accumulator>>>,
     /// For MIN and MAX, the term that each accumulator has chosen.
     chosen: Vec<Id>,
@@ -91,7 +94,7 @@ impl DistinctValues {
 
 impl<'a> State<'a> {
     /// What one more row may add to its memory, apart from an accumulator.
-    pub const ROW_BYTES: usize = 64 + KeySet::ROW_BYTES;
+    pub const ROW_BYTES: usize = 96 + KeySet::ROW_BYTES;
 
     /// `keys` are the variables that tell its groups apart.
     pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation, keys: &Bits, yields: Yields) -> State<'a> {
@@ -102,6 +105,7 @@ impl<'a> State<'a> {
             counts: Vec::new(),
             ids: Vec::new(),
             values: Vec::new(),
+            floats: Vec::new(),
             accumulators: Vec::new(),
             chosen: Vec::new(),
             accumulator_bytes: 0,
@@ -127,7 +131,8 @@ impl<'a> State<'a> {
             Function::Other(_) => size_of::<Scalar>() + size_of::<usize>() + size_of::<Id>(),
             Function::Count | Function::Sample => 0,
         };
-        size_of::<i128>() + size_of::<Id>() + of_value
+        let of_floats = if self.floats.is_empty() { 0 } else { size_of::<Option<FloatSum>>() };
+        size_of::<i128>() + size_of::<Id>() + of_value + of_floats
     }
 
     /// Adds rows, each to the group with its number.
@@ -209,7 +214,7 @@ impl<'a> State<'a> {
                 }
                 return Ok(());
             }
-            Function::Other(Aggregate::Sum | Aggregate::Avg) => self.sum(cx, batch, groups).await?,
+            Function::Other(aggregate) if aggregate.is_sum() => self.sum(cx, batch, groups).await?,
             function => match function.extreme().filter(|_| cx.optimizes(Optimization::Kernels)) {
                 Some(better) => {
                     let Some(rows) = aggregation.contenders(cx, batch, groups, better).await?
@@ -277,29 +282,6 @@ impl<'a> State<'a> {
                 .zip(weights)
                 .for_each(|(group, weight)| counts[*group as usize] += i128::from(*weight)),
         }
-    }
-
-    /// Returns the rows that are left for accumulators.
-    async fn sum(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<Vec<u32>> {
-        let weights = batch.weights();
-        if !self.add_counts(batch, groups) {
-            self.add_weights(groups, &weights);
-        }
-        if !cx.optimizes(Optimization::Kernels) {
-            return Ok(batch.rows_where(|_| true));
-        }
-        let values = self.aggregation.values(cx, batch).await?;
-        Ok(batch.rows_where(|row| {
-            let sum = &mut self.values[groups[row] as usize];
-            let has_failed = matches!(sum, Scalar::Error)
-                || matches!(values[row], Scalar::Error | Scalar::Term(_));
-            let added = if has_failed {
-                Some(Scalar::Error)
-            } else {
-                values[row].add_to(*sum, weights[row])
-            };
-            added.map(|added| *sum = added).is_none()
-        }))
     }
 
     /// Keeps the best value of each group, and passes the terms that it cannot compare to the
@@ -443,7 +425,7 @@ impl<'a> State<'a> {
         for _ in 0..rows.cell(WEIGHT, row) {
             let slot = &mut self.accumulators[group];
             let before = bytes_of(slot.as_deref());
-            let accumulator = slot.get_or_insert_with(|| self.aggregation.accumulator());
+            let accumulator = slot.get_or_insert_with(|| self.aggregation.accumulator(self.yields));
             meter.transient(|meter| accumulate(accumulator, terms.term(id)?, meter)).await?;
             if accumulator.is_last_extreme() {
                 self.chosen[group] = id;
@@ -498,10 +480,8 @@ impl<'a> State<'a> {
         groups: Range<usize>,
     ) -> Result<Batch> {
         let aggregation = self.aggregation;
-        if !matches!(
-            aggregation.function,
-            Function::Count | Function::Other(Aggregate::Sum | Aggregate::Avg)
-        ) {
+        let is_sum = matches!(&aggregation.function, Function::Other(own) if own.is_sum());
+        if !is_sum && !matches!(aggregation.function, Function::Count) {
             return Ok(aggregation.with_terms(rows, self.finish(cx, groups).await?));
         }
         // A count stays below 2⁶⁴ for the first four billion rows, whatever their weights are.
@@ -509,20 +489,7 @@ impl<'a> State<'a> {
             .iter()
             .map(|count| u64::try_from(*count).unwrap_or(u64::MAX));
         let rows = aggregation.with_counts(rows, counts);
-        if let Function::Count = aggregation.function {
-            return Ok(rows);
-        }
-
-        for group in groups.clone() {
-            if self.accumulators[group].is_some() {
-                self.finish_accumulator(cx, group).await?;
-            }
-            if self.ids[group] != UNBOUND && !matches!(self.values[group], Scalar::Error) {
-                self.values[group] = Scalar::Unknown;
-            }
-        }
-        let rows = aggregation.with_values(rows, &self.values[groups.clone()]);
-        Ok(aggregation.with_terms(rows, self.ids[groups].to_vec()))
+        if is_sum { self.add_partial_sums(cx, rows, groups).await } else { Ok(rows) }
     }
 
     /// Replaces the accumulator of a group by the id of its result. A group without one gets the
@@ -538,7 +505,8 @@ impl<'a> State<'a> {
         self.ids[group] = if self.aggregation.function.extreme().is_some() {
             self.chosen[group]
         } else {
-            let accumulator = accumulator.unwrap_or_else(|| self.aggregation.accumulator());
+            let accumulator =
+                accumulator.unwrap_or_else(|| self.aggregation.accumulator(self.yields));
             cx.work_steps(2 * accumulator.heap_bytes()).await;
             self.term_result(cx, *accumulator, group)
                 .await?
@@ -548,46 +516,6 @@ impl<'a> State<'a> {
             self.values[group] = Scalar::Error;
         }
         Ok(())
-    }
-
-    /// The count by which the sum of a group is divided.
-    fn divisor(&self, group: usize) -> Option<i128> {
-        let is_average = matches!(self.aggregation.function, Function::Other(Aggregate::Avg));
-        (is_average && self.yields == Yields::Results && self.counts[group] > 0)
-            .then(|| self.counts[group])
-    }
-
-    fn inline_result(&self, group: usize) -> Option<TermId> {
-        let sum = self.values[group];
-        self.divisor(group)
-            .map_or(sum, |count| sum.compute(Operator::Divide, Scalar::integer(count)))
-            .id()
-    }
-
-    async fn term_result(
-        &self,
-        cx: Cx<'_>,
-        mut accumulator: Accumulator,
-        group: usize,
-    ) -> Result<Option<Term>> {
-        let mut meter = cx.meter("its groups");
-        if let Some(sum) = self.values[group].to_term() {
-            accumulate(&mut accumulator, sum, &meter)?;
-        }
-        let finish = |meter: &Meter<'_>| {
-            accumulator.finish(meter).or_else(|error| meter.failure(error).map_or(Ok(None), Err))
-        };
-        let Some(result) = meter.run(finish).await? else { return Ok(None) };
-        let Some(count) = self.divisor(group) else { return Ok(Some(result)) };
-        match beam_functions::binary(
-            Operator::Divide,
-            Cell::Owned(result),
-            Cell::Owned(Literal::from(count).into()),
-            &meter,
-        ) {
-            Ok(average) => Ok(Some(average.into_term())),
-            Err(error) => meter.failure(error).map_or(Ok(None), Err),
-        }
     }
 }
 
@@ -695,9 +623,12 @@ impl Aggregation {
     }
 
     /// Returns a new accumulator. The accumulator of an average only adds.
-    fn accumulator(&self) -> Box<Accumulator> {
-        Box::new(match &self.function {
-            Function::Other(aggregate) if *aggregate != Aggregate::Avg => aggregate.start(),
+    fn accumulator(&self, yields: Yields) -> Box<Accumulator> {
+        Box::new(match (&self.function, yields) {
+            (Function::Other(own), Yields::PartialRows) if own.is_sum() => {
+                Aggregate::PartialSum.start()
+            }
+            (Function::Other(own), _) if *own != Aggregate::Avg => own.start(),
             _ => Aggregate::Sum.start(),
         })
     }

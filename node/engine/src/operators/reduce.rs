@@ -30,8 +30,7 @@ impl<'a> Reduction<'a> {
         }
         match modifier {
             Modifier::Group(group) => {
-                // A sum of floats depends on where batches end, and a replica must return the same
-                // one.
+                // The sample depends on where batches end, and a replica must return the same one.
                 (!group.is_volatile() && (group.only_counts() || !cx.options.repeatable))
                     .then_some(Reduction::Groups(group))
             }

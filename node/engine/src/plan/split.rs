@@ -148,8 +148,7 @@ impl Node {
         match self {
             Node::Join(join) => join.is_same_in_replicas(),
             Node::Modified { modifier: Modifier::Slice { .. }, .. } => false,
-            // The order of rows decides about a sum of floats, and about which of equal values is
-            // the least.
+            // The order of rows decides about a sample, and which of equal values is the least.
             Node::Modified { modifier: Modifier::Group(group), .. } if !group.only_counts() => {
                 false
             }

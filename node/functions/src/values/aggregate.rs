@@ -9,6 +9,7 @@ use super::compare::append_sort_key;
 use super::number::Number;
 use super::operator::{Operator, arithmetic};
 use super::statistics::{Numbers, Statistic};
+use super::sum::Sum;
 use super::value::Value;
 use crate::budget::{Budget, Error, make_room};
 use crate::library::spatial::{Geometries, SpatialAggregate};
@@ -19,6 +20,8 @@ use std::cmp::Ordering;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Aggregate {
     Sum,
+    /// A sum for another sum. Floats and doubles are not rounded.
+    PartialSum,
     Avg,
     Min,
     Max,
@@ -29,17 +32,29 @@ pub enum Aggregate {
 }
 
 impl Aggregate {
+    /// The IRI by which an api node asks views for [`Aggregate::PartialSum`].
+    pub const PARTIAL_SUM: &str = "urn:beam:function:partial-sum";
+
     /// The aggregate with an IRI.
     pub fn named(iri: &str) -> Option<Aggregate> {
+        if iri == Aggregate::PARTIAL_SUM {
+            return Some(Aggregate::PartialSum);
+        }
         Statistic::named(iri)
             .map(Aggregate::Statistic)
             .or_else(|| SpatialAggregate::named(iri).map(Aggregate::Spatial))
+    }
+
+    /// Whether it adds up its elements.
+    pub fn is_sum(&self) -> bool {
+        matches!(self, Aggregate::Sum | Aggregate::PartialSum | Aggregate::Avg)
     }
 
     /// Starts a group.
     pub fn start(&self) -> Accumulator {
         Accumulator(match self {
             Aggregate::Sum => State::Sum(Sum::default()),
+            Aggregate::PartialSum => State::PartialSum(Sum::default()),
             Aggregate::Avg => State::Average(Sum::default()),
             Aggregate::Min => {
                 State::Extreme(Extreme { order: Ordering::Less, best: None, is_last: false })
@@ -63,6 +78,7 @@ pub struct Accumulator(State);
 
 enum State {
     Sum(Sum),
+    PartialSum(Sum),
     Average(Sum),
     Extreme(Extreme),
     Concat(Concat),
@@ -78,7 +94,9 @@ impl Accumulator {
     pub fn accumulate(&mut self, element: Term, budget: &dyn Budget) -> Result<(), Error> {
         budget.work(Cell::Borrowed(element.as_ref()).steps())?;
         let added = match &mut self.0 {
-            State::Sum(sum) | State::Average(sum) => sum.add(&element, budget),
+            State::Sum(sum) | State::PartialSum(sum) | State::Average(sum) => {
+                sum.add(&element, budget)
+            }
             State::Extreme(extreme) => extreme.add(element, budget),
             State::Concat(concat) => concat.add(&element, budget),
             State::Statistic(numbers) => numbers.add(&element, budget),
@@ -99,14 +117,15 @@ impl Accumulator {
             State::Spatial(geometries) => return geometries.result(budget),
             _ => {}
         }
-        let zero = || Value::Number(Number::integer(0));
         Ok(match std::mem::replace(&mut self.0, State::Unbound) {
-            State::Sum(Sum { total, .. }) | State::Average(Sum { total: total @ None, .. }) => {
-                Some(total.unwrap_or_else(zero).to_term())
+            State::Sum(sum) | State::Average(sum @ Sum { count: 0, .. }) => {
+                sum.result().map(|total| total.to_term())
             }
-            State::Average(Sum { total: Some(total), count }) => {
-                arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count)))
-                    .map(|mean| mean.to_term())
+            State::PartialSum(sum) => sum.partial_result(),
+            State::Average(sum) => {
+                let count = Value::Number(Number::integer(sum.count));
+                let mean = sum.result().and_then(|sum| arithmetic(Operator::Divide, &sum, &count));
+                mean.map(|mean| mean.to_term())
             }
             State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
             State::Concat(concat) => Some(Cell::from(concat.text).into_term()),
@@ -122,7 +141,7 @@ impl Accumulator {
     /// The memory that it holds between calls, besides its own size.
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
-            State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
+            State::Sum(sum) | State::PartialSum(sum) | State::Average(sum) => sum.heap_bytes(),
             State::Extreme(Extreme { best: Some((key, term)), .. }) => {
                 key.capacity() + term_bytes(term.as_ref())
             }
@@ -131,34 +150,6 @@ impl Accumulator {
             State::Spatial(geometries) => geometries.heap_bytes(),
             State::Extreme(_) | State::Unbound => 0,
         }
-    }
-}
-
-/// The sum of numbers or of durations.
-#[derive(Default)]
-struct Sum {
-    total: Option<Value>,
-    count: u64,
-}
-
-impl Sum {
-    fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
-        let Some(value @ (Value::Number(_) | Value::Duration(_))) = Value::of(element) else {
-            return Err(Error::Type);
-        };
-        self.total = Some(match &self.total {
-            None if matches!(value, Value::Duration(_)) => value,
-            // A sum begins with the integer 0 (SPARQL 1.1 Query, 18.5.1.3), so it is never a
-            // negative zero.
-            None => arithmetic(Operator::Add, &Value::Number(Number::integer(0)), &value)
-                .ok_or(Error::Type)?,
-            Some(total) => {
-                budget.work(total.steps())?;
-                arithmetic(Operator::Add, total, &value).ok_or(Error::Type)?
-            }
-        });
-        self.count += 1;
-        Ok(())
     }
 }
 

@@ -9,16 +9,19 @@
 mod aggregate;
 mod cell;
 mod compare;
+mod float_sum;
 mod list;
 mod number;
 mod operator;
 mod statistics;
+mod sum;
 mod time;
 mod value;
 
 pub use aggregate::{Accumulator, Aggregate};
 pub use cell::{Cell, term_bytes};
 pub use compare::{append_sort_key, sort_key};
+pub use float_sum::{FloatSum, Width};
 pub use list::List;
 pub use number::{DIGIT_STEPS, DIGITS_MAX, Exact, Half, Number};
 pub use operator::{Operator, binary, minus, plus};

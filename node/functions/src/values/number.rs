@@ -13,7 +13,7 @@ pub const DIGITS_MAX: u32 = 4096;
 /// time, so it is the rate of the longest.
 pub const DIGIT_STEPS: usize = 32;
 
-/// The number of fraction digits at which a quotient ends.
+/// A quotient ends once it has so many fraction digits, and so many significant ones.
 const QUOTIENT_DIGITS: u32 = 18;
 
 /// A number, with the datatype that it is promoted from.
@@ -275,6 +275,14 @@ impl Exact {
         Some(Self { digits, scale: fraction.len() as u32 + 1 })
     }
 
+    /// The product of `digits` and two to the power of `exponent`.
+    pub(super) fn of_binary(digits: &BigInt, exponent: i32) -> Self {
+        match exponent.unsigned_abs() {
+            shift if exponent >= 0 => Self { digits: digits << shift, scale: 0 },
+            scale => Self { digits: digits * BigInt::from(5).pow(scale), scale },
+        }
+    }
+
     /// About the length of its text.
     pub fn digits(&self) -> usize {
         (self.digits.bits() as usize * 3 / 10).max(self.scale as usize)
@@ -295,7 +303,7 @@ impl Exact {
         format!("{}e-{}", self.digits, self.scale)
     }
 
-    fn to_double(&self) -> f64 {
+    pub(super) fn to_double(&self) -> f64 {
         match i64::try_from(&self.digits) {
             Ok(small) if self.scale == 0 => small as f64,
             _ => self.scientific().parse().unwrap_or(f64::NAN),
@@ -329,10 +337,22 @@ impl Exact {
         if other.sign() == Sign::NoSign {
             return None;
         }
-        let scale = self.quotient_scale().max(other.quotient_scale());
-        let digits =
-            &self.digits * power(other.scale + scale) / (&other.digits * power(self.scale));
-        Self { digits, scale }.within()
+        let quotient = |scale| {
+            let dividend = &self.digits * power(other.scale + scale);
+            Self { digits: dividend / (&other.digits * power(self.scale)), scale }
+        };
+        let is_short = |own: &Self| *own.digits.magnitude() < 10u64.pow(QUOTIENT_DIGITS - 1).into();
+
+        let mut result = quotient(self.quotient_scale().max(other.quotient_scale()));
+        if is_short(&result) && self.sign() != Sign::NoSign {
+            // The first digit is at this place after the point, or at the next one.
+            let first = other.normal().1 - self.normal().1;
+            result = quotient(u32::try_from(first + i64::from(QUOTIENT_DIGITS) - 1).ok()?);
+            if is_short(&result) {
+                result = quotient(result.scale + 1);
+            }
+        }
+        result.within()
     }
 
     /// The fraction digits of a quotient with this operand. They depend on its value, and not on
@@ -507,6 +527,17 @@ mod tests {
         let long = exact(&"9".repeat(3000));
         assert_eq!(long.times(&long), None, "too many digits");
         assert!(exact("2.50") == exact("2.5") && exact("-3") < exact("-2.999"));
+    }
+
+    #[test]
+    fn small_quotients_keep_their_digits() {
+        let over = |a, b| exact(a).over(&exact(b)).unwrap().to_string();
+        let threes = "3".repeat(18);
+        assert_eq!(over("1", "3"), format!("0.{threes}"));
+        assert_eq!(over("-1", "30"), format!("-0.0{threes}"));
+        assert_eq!(over("1", "30000000000000000000"), format!("0.{}{threes}", "0".repeat(19)));
+        assert_eq!(over("7", "300"), format!("0.02{}", &threes[1..]));
+        assert_eq!([over("1", "100"), over("0", "7")], ["0.01", "0"]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! sample or a population.
 
 use super::number::Number;
+use super::sum::Dyadic;
 use super::value::Value;
 use crate::budget::{Budget, Error};
 use oxrdf::{Literal, Term};
@@ -60,10 +61,9 @@ pub(super) enum Numbers {
     Median(Vec<(f64, Number)>, usize),
     Moments {
         statistic: Statistic,
-        count: f64,
-        first: f64,
-        sum: f64,
-        squares: f64,
+        count: u64,
+        /// The exact sums of the numbers and of their squares; none after infinity or NaN.
+        sums: Option<[Dyadic; 2]>,
     },
 }
 
@@ -71,7 +71,7 @@ impl Numbers {
     pub fn new(statistic: Statistic) -> Numbers {
         match statistic {
             Statistic::Median => Numbers::Median(Vec::new(), 0),
-            _ => Numbers::Moments { statistic, count: 0.0, first: 0.0, sum: 0.0, squares: 0.0 },
+            _ => Numbers::Moments { statistic, count: 0, sums: Some(Default::default()) },
         }
     }
 
@@ -90,16 +90,15 @@ impl Numbers {
                 all.push((double, number));
                 *digits += own_digits;
             }
-            // The distances from the first number are added, because the squares of large numbers
-            // would lose their differences.
-            Numbers::Moments { count, first, sum, squares, .. } => {
-                if *count == 0.0 {
-                    *first = double;
+            Numbers::Moments { count, sums, .. } => {
+                *count += 1;
+                match (Dyadic::of(double), sums.as_mut()) {
+                    (Some(number), Some([sum, squares])) => {
+                        *squares += &(&number * &number);
+                        *sum += &number;
+                    }
+                    _ => *sums = None,
                 }
-                let distance = double - *first;
-                *count += 1.0;
-                *sum += distance;
-                *squares += distance * distance;
             }
         }
         Ok(())
@@ -118,17 +117,20 @@ impl Numbers {
                 let mean = low.plus(&high).and_then(|sum| sum.over(&Number::integer(2)));
                 Ok(mean.map(|mean| Value::Number(mean).to_term()))
             }
-            Numbers::Moments { statistic, count, sum, squares, .. } => {
+            Numbers::Moments { statistic, count, sums } => {
                 let is_sample = matches!(
                     statistic,
                     Statistic::Variance(Spread::Sample) | Statistic::Deviation(Spread::Sample)
                 );
-                let divisor = if is_sample { *count - 1.0 } else { *count };
-                if divisor < 1.0 {
+                let divisor = count.saturating_sub(is_sample.into());
+                if divisor == 0 {
                     return Ok(None);
                 }
-                let variance = (*squares - *sum * *sum / *count) / divisor;
-                let variance = if variance < 0.0 { 0.0 } else { variance };
+                let variance = sums.as_ref().map_or(f64::NAN, |[sum, squares]| {
+                    let mut spread = -(sum * sum);
+                    spread += &(squares * &Dyadic::integer(*count));
+                    spread.to_exact().to_double() / (*count as f64 * divisor as f64)
+                });
                 let result = if matches!(statistic, Statistic::Deviation(_)) {
                     variance.sqrt()
                 } else {
@@ -142,7 +144,7 @@ impl Numbers {
     pub fn heap_bytes(&self) -> usize {
         match self {
             Numbers::Median(all, digits) => all.capacity() * size_of::<(f64, Number)>() + digits,
-            Numbers::Moments { .. } => 0,
+            Numbers::Moments { sums, .. } => sums.iter().flatten().map(Dyadic::heap_bytes).sum(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Dates, times and durations, and their arithmetic (XPath Functions 3.1, sections 8 and 9).
 //!
-//! A value without a time zone is compared with one that has a zone as XML Schema says: there is no
-//! result if it depends on the zone. A difference takes UTC for a missing zone.
+//! A missing time zone counts as UTC, which is the implicit zone of XPath. Only a date without a
+//! zone is compared as XML Schema says: there is no result if it depends on the zone.
 //!
 //! A date is compared with a dateTime as its first instant. If only the dateTime has a zone, they
 //! have no order while the dateTime may fall on that day in some zone. The W3C's test `date-3`
@@ -101,23 +101,16 @@ impl Moment {
         })
     }
 
-    /// `None` for different datatypes, except for a date and a dateTime, and where the result
-    /// depends on a missing time zone.
+    /// `None` for different datatypes, except for a date and a dateTime, and where the order of a
+    /// date depends on a missing time zone.
     pub fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
-            (Moment::DateTime(a), Moment::DateTime(b)) => a.partial_cmp(b),
             (Moment::Date(a), Moment::Date(b)) => a.partial_cmp(b),
             (Moment::Date(date), Moment::DateTime(instant)) => compare_date(*date, *instant),
             (Moment::DateTime(instant), Moment::Date(date)) => {
                 compare_date(*date, *instant).map(Ordering::reverse)
             }
-            (Moment::Time(a), Moment::Time(b)) => a.partial_cmp(b),
-            (Moment::Year(a), Moment::Year(b)) => a.partial_cmp(b),
-            (Moment::YearMonth(a), Moment::YearMonth(b)) => a.partial_cmp(b),
-            (Moment::MonthDay(a), Moment::MonthDay(b)) => a.partial_cmp(b),
-            (Moment::Month(a), Moment::Month(b)) => a.partial_cmp(b),
-            (Moment::Day(a), Moment::Day(b)) => a.partial_cmp(b),
-            _ => None,
+            _ => (self.datatype() == other.datatype()).then(|| self.place().cmp(&other.place())),
         }
     }
 
@@ -553,6 +546,15 @@ mod tests {
         assert_eq!(since("date", "2024-01-01", "2024-01-01Z").unwrap(), "PT0S");
         assert_eq!(since("time", "10:00:00", "09:59:59.5Z").unwrap(), "PT0.5S");
         assert_eq!(since("gYear", "2024", "2023"), None);
+    }
+
+    #[test]
+    fn a_time_without_a_zone_is_compared_as_utc() {
+        let compare = |kind, a, b| moment(kind, a).compare(&moment(kind, b)).unwrap();
+        assert!(compare("dateTime", "2024-03-01T09:00:00", "2024-03-01T00:00:00Z").is_gt());
+        assert!(compare("dateTime", "2024-03-01T09:00:00", "2024-03-01T10:00:00+01:00").is_eq());
+        assert!(compare("time", "09:00:00", "09:00:00-01:00").is_lt());
+        assert!(compare("gYear", "2024", "2024Z").is_eq());
     }
 
     #[test]

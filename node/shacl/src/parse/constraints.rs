@@ -9,6 +9,7 @@ use beam_engine::parts::Sight;
 use beam_sparql::algebra::{Element, Expression, Operator, Path, Pattern};
 use beam_wire::shacl::{SH, shown};
 use beam_wire::{Term, TermId};
+use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNode, Variable};
 
 impl<'g> Parser<'g> {
@@ -195,7 +196,7 @@ impl<'g> Parser<'g> {
         let text = lexical(value).unwrap_or_default();
         Ok(Some(match name {
             "minInclusive" | "minExclusive" | "maxInclusive" | "maxExclusive" => {
-                (compared(variable(VALUE))?, format!("must be {words} {text:.200}"))
+                (in_range(operator, parameter.literal()?), format!("must be {words} {text:.200}"))
             }
             "minLength" | "maxLength" => (
                 compared(Expression::call("STRLEN", vec![call("STR")]))?,
@@ -289,6 +290,32 @@ fn comparison(name: &str) -> (Operator, &'static str) {
         }
         _ => (Operator::LessOrEqual, "at most"),
     }
+}
+
+/// Compares `?value` with a bound. If only one of two dateTimes has a zone, the order must hold in
+/// every zone, as in XML Schema. The W3C's tests demand that, although SPARQL takes UTC.
+fn in_range(operator: Operator, bound: Expression) -> Expression {
+    let compare = |operator, left, right| Expression::Compare(operator, [left, right].into());
+    let plain = compare(operator, variable(VALUE), bound.clone());
+    if !matches!(&bound, Expression::Literal(own) if own.datatype() == xsd::DATE_TIME) {
+        return plain;
+    }
+
+    let has_no_zone = |time| {
+        let zone = Expression::call("TZ", vec![time]);
+        compare(Operator::Equal, zone, Expression::Literal("".into()))
+    };
+    let are_alike =
+        compare(Operator::Equal, has_no_zone(variable(VALUE)), has_no_zone(bound.clone()));
+    let is_date = compare(Operator::Equal, call("DATATYPE"), Expression::Iri(xsd::DATE.into()));
+    let (strictly, inwards) = match operator {
+        Operator::Less | Operator::LessOrEqual => (Operator::Less, Operator::Subtract),
+        _ => (Operator::Greater, Operator::Add),
+    };
+    let zones = Expression::Literal(Literal::new_typed_literal("PT14H", xsd::DAY_TIME_DURATION));
+    let certain = Expression::Arithmetic(bound.into(), vec![(inwards, zones)]);
+    let is_far = compare(strictly, variable(VALUE), certain);
+    Expression::And(vec![plain, any(vec![are_alike, is_date, is_far])])
 }
 
 fn variable(name: &str) -> Expression {

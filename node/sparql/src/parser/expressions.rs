@@ -6,7 +6,7 @@ use crate::algebra::{Aggregate, AggregateFunction, Expression, Operator};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{Kind, Token};
 use crate::words::{self, AGGREGATES};
-use beam_functions::{SpatialAggregate, Statistic};
+use beam_functions::SpatialAggregate;
 use oxrdf::NamedNode;
 
 impl<'t> Parser<'t> {
@@ -269,8 +269,8 @@ impl<'t> Parser<'t> {
         let open = self.open()?;
         let distinct = self.take_word("DISTINCT")?;
         let spatial = SpatialAggregate::named(iri.as_str());
-        let is_statistic = Statistic::named(iri.as_str()).is_some();
-        if distinct || spatial.is_some() || is_statistic {
+        let is_known = beam_functions::Aggregate::named(iri.as_str()).is_some();
+        if distinct || is_known {
             let outer = self.begin_aggregate(first)?;
             let arguments = self.rest_of_arguments(open)?;
             if spatial.is_some_and(|aggregate| {
@@ -278,7 +278,7 @@ impl<'t> Parser<'t> {
             }) {
                 return Err(first.wrong(format!("{} takes one geometry", short(first.text))));
             }
-            if is_statistic && arguments.len() != 1 {
+            if is_known && spatial.is_none() && arguments.len() != 1 {
                 return Err(first.wrong(format!("{} takes one argument", short(first.text))));
             }
             let argument = arguments.into_iter().next();

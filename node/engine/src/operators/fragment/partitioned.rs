@@ -23,6 +23,7 @@ use crate::plan::{Node, Sort};
 use crate::rows::batch::{Batch, Rows, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
+use beam_wire::Code;
 use beam_wire::message::query::Piece;
 use beam_wire::message::request::{FragmentReply, PartialOptions};
 use bytes::Bytes;
@@ -80,7 +81,11 @@ impl Partitioned {
             triples.into_iter().try_for_each(|triple| triple.record(cx, &Batch::of(1)))?;
 
             let spool = cx.spool();
-            let replies = views.run(&self.fragment(cx), &spool, usize::MAX).await?;
+            let replies = match views.run(&self.fragment(cx), &spool, usize::MAX).await {
+                // A view of 0.3.0 knows no partial sums.
+                Err(error) if matches!(error.code, Code::Invalid | Code::Unsupported) => None,
+                replies => replies?,
+            };
             let replies = replies.filter(|replies| !replies.iter().any(|reply| reply.lacks_term()));
             let mut inputs_of_plan = Vec::from_iter(replies.is_none().then_some(bindings));
 

@@ -2,12 +2,13 @@
 //! of them.
 //!
 //! They are ordinary batches, so they can be divided, united and spilled like any other. An
-//! aggregate has up to three cells in such a row, in columns that no variable has:
+//! aggregate has up to four cells in such a row, in columns that no variable has:
 //!
 //! | cell | columns | for |
 //! | --- | --- | --- |
 //! | count | 2 | COUNT, SUM and AVG |
 //! | value | 5 | SUM and AVG. Numbering each sum as a term would take longer than adding it up |
+//! | floats | 5 | the finite floats and doubles of SUM and AVG, which the value lacks |
 //! | term | 1 | MIN, MAX and SAMPLE, and a sum that is no value |
 //!
 //! A row with a value or a term, but without a count, is a single row whose argument is evaluated
@@ -15,9 +16,9 @@
 
 use crate::plan::{Aggregation, Function};
 use crate::rows::batch::{Batch, Var, WEIGHT};
-use crate::rows::ids::Id;
+use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::values::Scalar;
-use beam_functions::Aggregate;
+use beam_functions::{Aggregate, FloatSum, Width};
 use beam_wire::term::InlineValue;
 
 /// The columns of all aggregates begin here, beyond the variables of any query.
@@ -26,7 +27,9 @@ const FIRST_COLUMN: Var = Var::MAX / 2;
 const TERM: usize = 0;
 const COUNT: usize = 1;
 const VALUE: usize = 3;
-const COLUMNS: usize = 8;
+const FLOATS: usize = 8;
+/// Replicas exchange partial rows only if they agree in this.
+pub const COLUMNS: usize = 13;
 
 /// Whether the cells of a column are plain numbers, and not the ids of terms.
 pub fn has_numbers(var: Var) -> bool {
@@ -36,10 +39,12 @@ pub fn has_numbers(var: Var) -> bool {
 impl Aggregation {
     /// Whether its result follows from those of any parts of its rows.
     pub fn has_partial_results(&self) -> bool {
-        use Aggregate::{Avg, Max, Min, Sum};
+        use Aggregate::{Avg, Max, Min, PartialSum, Sum};
         matches!(
             self.function,
-            Function::Count | Function::Sample | Function::Other(Sum | Avg | Min | Max)
+            Function::Count
+                | Function::Sample
+                | Function::Other(Sum | PartialSum | Avg | Min | Max)
         )
     }
 
@@ -71,6 +76,18 @@ impl Aggregation {
 
     pub fn values_in(&self, batch: &Batch) -> Option<Vec<Scalar>> {
         self.words_in(batch, VALUE, value_of)
+    }
+
+    /// The cell is left out if no row has floats.
+    pub fn with_floats(&self, batch: Batch, floats: &[Option<FloatSum>]) -> Batch {
+        if floats.iter().all(Option::is_none) {
+            return batch;
+        }
+        self.with_words(batch, FLOATS, floats.iter().map(|sum| words_of_floats(*sum)))
+    }
+
+    pub fn floats_in(&self, batch: &Batch) -> Option<Vec<Option<FloatSum>>> {
+        self.words_in(batch, FLOATS, floats_of)
     }
 
     fn column(&self, position: usize) -> Var {
@@ -120,11 +137,35 @@ fn words_of(value: Scalar) -> [u32; 5] {
         Scalar::Error => (ERROR, 0),
         _ => (UNKNOWN, 0),
     };
+    words(kind, bits)
+}
+
+fn words(kind: u32, bits: u128) -> [u32; 5] {
     [kind, bits as u32, (bits >> 32) as u32, (bits >> 64) as u32, (bits >> 96) as u32]
 }
 
+fn bits_of(words: [u32; 4]) -> u128 {
+    words.iter().rev().fold(0, |bits, word| bits << 32 | u128::from(*word))
+}
+
+/// The first word has the exponent in its upper half.
+fn words_of_floats(sum: Option<FloatSum>) -> [u32; 5] {
+    let Some(FloatSum { digits, exponent, width }) = sum else { return [UNBOUND; 5] };
+    let kind = if width == Width::Float { FLOAT } else { DOUBLE };
+    words(u32::from(exponent.cast_unsigned()) << 16 | kind, digits as u128)
+}
+
+fn floats_of([first, words @ ..]: [u32; 5]) -> Option<FloatSum> {
+    let width = match first & 0xffff {
+        FLOAT => Width::Float,
+        DOUBLE => Width::Double,
+        _ => return None,
+    };
+    Some(FloatSum { digits: bits_of(words) as i128, exponent: (first >> 16) as i16, width })
+}
+
 fn value_of([kind, words @ ..]: [u32; 5]) -> Scalar {
-    let bits = words.iter().rev().fold(0, |bits, word| bits << 32 | u128::from(*word));
+    let bits = bits_of(words);
     Scalar::Value(match kind {
         INTEGER => InlineValue::Integer(bits as i128),
         FLOAT => InlineValue::Float(f32::from_bits(bits as u32)),

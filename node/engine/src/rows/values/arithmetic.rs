@@ -1,7 +1,7 @@
 //! `+`, `-`, `*` and `/`, with the promotions of XPath.
 
 use super::{SECOND, Scalar, nanoseconds};
-use beam_functions::Operator;
+use beam_functions::{FloatSum, Operator, Width};
 use beam_wire::term::InlineValue::{self, Decimal, Double, Float, Integer, Time};
 use beam_wire::term::{Family, Timestamp};
 use std::ops::{Add, Div, Mul, Sub};
@@ -75,6 +75,25 @@ impl Scalar {
             _ => sum.is_number(),
         };
         fits.then_some(sum)
+    }
+
+    /// A finite float or double, which no sum may round.
+    #[inline]
+    pub fn to_float_sum(self) -> Option<FloatSum> {
+        match self {
+            Scalar::Value(Double(number)) => FloatSum::of(number, Width::Double),
+            Scalar::Value(Float(number)) => FloatSum::of(number.into(), Width::Float),
+            _ => None,
+        }
+    }
+
+    /// The nearest float or double of a sum.
+    #[inline]
+    pub fn rounded(sum: FloatSum) -> Scalar {
+        Scalar::Value(match sum.width {
+            Width::Float => Float(sum.rounded() as f32),
+            Width::Double => Double(sum.rounded()),
+        })
     }
 
     /// Returns the two values as a pair of one numeric type, or none unless both are numbers.
@@ -166,11 +185,24 @@ fn exact(operator: Operator, a: Exact, b: Exact) -> Option<Exact> {
         Operator::Multiply if usize::from(a.1 + b.1) < TENS.len() => {
             (product(a.0, b.0)?, a.1 + b.1)
         }
-        Operator::Divide if scale <= FRACTION_DIGITS => {
-            (at_scale(a, FRACTION_DIGITS + b.1)?.checked_div(b.0)?, FRACTION_DIGITS)
-        }
+        Operator::Divide if scale <= FRACTION_DIGITS => quotient(a, b)?,
         _ => return None,
     })
+}
+
+/// A quotient goes on until it has as many significant digits as a large one has fraction digits.
+#[inline]
+fn quotient(a: Exact, b: Exact) -> Option<Exact> {
+    let mut scale = FRACTION_DIGITS;
+    loop {
+        let dividend = at_scale(a, scale + b.1)?;
+        let digits = dividend.checked_div(b.0)?;
+        let is_long = digits.unsigned_abs() >= TENS[usize::from(FRACTION_DIGITS) - 1] as u128;
+        if is_long || digits * b.0 == dividend {
+            return (usize::from(scale) < TENS.len()).then_some((digits, scale));
+        }
+        scale += 1;
+    }
 }
 
 #[inline(always)]

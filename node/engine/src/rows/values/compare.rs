@@ -8,7 +8,7 @@ use beam_wire::term::Family;
 use beam_wire::term::InlineValue::{Boolean, Time};
 use std::cmp::Ordering;
 
-/// A missing time zone matters only between times that are closer than this: a day and 14 hours.
+/// A missing time zone matters only beside a date that is closer than this: a day and 14 hours.
 const ZONE_MATTERS_SECONDS: u64 = 38 * 3600 + 1;
 
 impl Scalar {
@@ -27,7 +27,8 @@ impl Scalar {
             (Some(Pair::Float(a, b)), ..) => return a.partial_cmp(&b).is_some_and(holds).into(),
             (Some(Pair::Double(a, b)), ..) => return a.partial_cmp(&b).is_some_and(holds).into(),
             (_, Scalar::Value(Time(family, a)), Scalar::Value(Time(of_other, b))) => {
-                let is_certain = a.zone.is_some() == b.zone.is_some()
+                let is_certain = ![family, of_other].contains(&Family::Date)
+                    || a.zone.is_some() == b.zone.is_some()
                     || a.seconds.abs_diff(b.seconds) > ZONE_MATTERS_SECONDS;
                 (is_certain && time_line(family) == time_line(of_other))
                     .then(|| (a.seconds, a.nanos).cmp(&(b.seconds, b.nanos)))

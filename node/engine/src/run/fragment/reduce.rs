@@ -5,7 +5,9 @@
 //! to them, and gives them their form on the wire. A group of `n` rows becomes two. The first has
 //! the sum, and the second has 0 and the weight `n - 1`. Both have the minimum and the maximum. So
 //! SUM, AVG and COUNT of these two rows are those of the group, also after further joins have
-//! repeated them. A row with a value that cannot be added or compared here is undecided.
+//! repeated them. A sum of floats is not rounded: what its first row cannot hold goes into further
+//! rows, of which `n` always suffice. A row with a value that cannot be added or compared here is
+//! undecided.
 
 use crate::context::Cx;
 use crate::operators::group::table::GroupTable;
@@ -15,10 +17,11 @@ use crate::plan::expression::{Expression, LACKING};
 use crate::plan::{Aggregation, Function};
 use crate::rows::batch::{Batch, Rows, UNDECIDED, WEIGHT};
 use crate::rows::bits::Bits;
-use crate::rows::ids::UNBOUND;
+use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::values::{FRACTION_DIGITS, Scalar};
 use crate::{QueryError, Result};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_functions::{FloatSum, Width};
 use beam_wire::term::InlineValue;
 use futures::TryStreamExt;
 
@@ -27,6 +30,10 @@ const BATCHES_MAX: usize = 8;
 /// Smaller sums certainly fit into an id, which is all that the api node gets of them.
 const DECIMAL_SUM_MAX: f64 = 9e16;
 const INTEGER_SUM_MAX: f64 = 1e37;
+/// A sum of floats has at most so many binary digits, and stays below this power of two. So its
+/// rounded part is finite, even as a float.
+const FLOAT_DIGITS_MAX: i16 = 125;
+const FLOAT_EXPONENT_MAX: i16 = 127;
 
 /// The groups of one fragment.
 pub struct Partials<'a> {
@@ -137,12 +144,14 @@ impl<'a> Partials<'a> {
     }
 }
 
-/// The total of the exact numbers in some sums, without their signs. While that fits into an id, so
-/// does each of the sums.
+/// The total of the numbers in some sums, without their signs. While that fits, so does each of the
+/// sums.
 #[derive(Clone, Copy, Default)]
 struct Magnitude {
     total: f64,
     has_decimals: bool,
+    /// The same for the floats and doubles.
+    floats: Option<FloatSum>,
 }
 
 impl Magnitude {
@@ -158,18 +167,35 @@ impl Magnitude {
             Scalar::Value(InlineValue::Decimal(_, ..=FRACTION_DIGITS)) => {
                 (value.to_double().unwrap_or(f64::MAX), true)
             }
-            Scalar::Value(InlineValue::Float(_) | InlineValue::Double(_)) => return true,
+            Scalar::Value(InlineValue::Float(_) | InlineValue::Double(_)) => {
+                let Some(float) = value.to_float_sum() else { return true };
+                return float.times(times).is_some_and(|floats| self.takes_floats(floats));
+            }
             _ => return false,
         };
         let next = Magnitude {
             total: self.total + size.abs() * f64::from(times),
             has_decimals: self.has_decimals | is_decimal,
+            ..*self
         };
         let fits = next.total < if next.has_decimals { DECIMAL_SUM_MAX } else { INTEGER_SUM_MAX };
         if fits {
             *self = next;
         }
         fits
+    }
+
+    /// The same for floats and doubles.
+    #[inline]
+    fn takes_floats(&mut self, floats: FloatSum) -> bool {
+        let size = FloatSum { digits: floats.digits.abs(), width: Width::Double, ..floats };
+        let fits = |total: &FloatSum| {
+            let digits = (i128::BITS - total.digits.leading_zeros()) as i16;
+            digits <= FLOAT_DIGITS_MAX && digits + total.exponent <= FLOAT_EXPONENT_MAX
+        };
+        let next = self.floats.map_or(Some(size), |total| total.plus(size)).filter(fits);
+        self.floats = next.or(self.floats);
+        next.is_some()
     }
 }
 
@@ -229,10 +255,10 @@ impl<'a> Groups<'a> {
     fn takes_sums(&mut self, batch: &Batch) -> bool {
         self.aggregates.iter().zip(&mut self.magnitudes).all(|(aggregation, magnitude)| {
             let Some(values) = aggregation.values_in(batch) else { return true };
-            values
-                .into_iter()
-                .zip(batch.weights())
-                .all(|(value, weight)| magnitude.takes(value, weight))
+            let mut values = values.into_iter().zip(batch.weights());
+            let mut floats = aggregation.floats_in(batch).into_iter().flatten().flatten();
+            values.all(|(value, weight)| magnitude.takes(value, weight))
+                && floats.all(|floats| magnitude.takes_floats(floats))
         })
     }
 
@@ -252,26 +278,24 @@ impl<'a> Groups<'a> {
         let mut counts = self.partials.rows.counts_in(&partial).unwrap_or_else(weights);
         let mut rows = partial.clone().keep(self.vars);
         if !self.aggregates.is_empty() && partial.len > 0 {
-            let mut seconds = rows.clone();
-            let zero = cx.ids.number(Scalar::integer(0).id())?[0];
+            let mut columns = Vec::new();
             for aggregation in self.aggregates {
-                let first = match (&aggregation.function, aggregation.counts_in(&partial)) {
-                    (Function::Count, Some(counts)) => {
-                        cx.number(counts.into_iter().map(|count| Scalar::integer(count).id()))?
-                    }
-                    _ => aggregation.ids(cx, &partial).await?,
-                };
-                let second = if aggregation.function.extreme().is_some() {
-                    first.clone()
-                } else {
-                    vec![zero; rows.len]
-                };
-                rows = rows.with(aggregation.result, first);
-                seconds = seconds.with(aggregation.result, second);
+                columns.push(parts(cx, aggregation, &partial).await?);
             }
-            rows.append(seconds);
-            let of_firsts = counts.iter().map(|count| u64::from(*count > 0));
-            counts = of_firsts.chain(counts.iter().map(|count| count.saturating_sub(1))).collect();
+            let depth = columns.iter().map(Vec::len).max().unwrap_or(1);
+            let zeros = vec![cx.ids.number(Scalar::integer(0).id())?[0]; rows.len];
+            let (keys, all) = (std::mem::take(&mut rows), std::mem::take(&mut counts));
+            for layer in 0..=depth {
+                let mut own = keys.clone();
+                for (aggregation, parts) in self.aggregates.iter().zip(&columns) {
+                    let part = if aggregation.function.extreme().is_some() { 0 } else { layer };
+                    own = own.with(aggregation.result, parts.get(part).unwrap_or(&zeros).clone());
+                }
+                rows.append(own);
+                let weight_max = if layer < depth { 1 } else { u64::MAX };
+                let left = all.iter().map(|count| count.saturating_sub(layer as u64));
+                counts.extend(left.map(|left| left.min(weight_max)));
+            }
         }
 
         for weighted in rows.weighted(counts) {
@@ -281,4 +305,31 @@ impl<'a> Groups<'a> {
         }
         Ok(())
     }
+}
+
+/// The columns whose sum is the result of an aggregate in each partial row. Only a sum of floats
+/// has several.
+async fn parts(cx: Cx<'_>, aggregation: &Aggregation, partial: &Batch) -> Result<Vec<Vec<Id>>> {
+    if let (Function::Count, Some(counts)) = (&aggregation.function, aggregation.counts_in(partial))
+    {
+        return Ok(vec![cx.number(counts.into_iter().map(|count| Scalar::integer(count).id()))?]);
+    }
+    let Some((values, floats)) = aggregation.values_in(partial).zip(aggregation.floats_in(partial))
+    else {
+        return Ok(vec![aggregation.ids(cx, partial).await?]);
+    };
+
+    let zero = Scalar::integer(0);
+    let mut columns: Vec<Vec<Scalar>> = Vec::new();
+    for (row, (value, floats)) in values.into_iter().zip(floats).enumerate() {
+        let remainder = |sum: &FloatSum| sum.remainder().filter(|rest| rest.digits != 0);
+        let of_floats = std::iter::successors(floats, remainder).map(Scalar::rounded);
+        for (layer, part) in of_floats.chain((value != zero).then_some(value)).enumerate() {
+            if layer == columns.len() {
+                columns.push(vec![zero; partial.len]);
+            }
+            columns[layer][row] = part;
+        }
+    }
+    columns.into_iter().map(|parts| cx.number(parts.into_iter().map(Scalar::id))).collect()
 }

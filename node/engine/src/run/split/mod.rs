@@ -109,6 +109,7 @@ fn hash(compiled: &Compiled, path: &[Level<'_>]) -> u64 {
     let levels = Vec::from_iter(
         path.iter().map(|level| (level.node.number(), Vec::from_iter(level.needed.iter()))),
     );
-    let hash = blake3::hash(&codec::encode(&(env!("CARGO_PKG_VERSION"), &compiled.names, levels)));
+    let software = (env!("CARGO_PKG_VERSION"), crate::operators::group::partial::COLUMNS);
+    let hash = blake3::hash(&codec::encode(&(software, &compiled.names, levels)));
     u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }
