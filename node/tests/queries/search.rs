@@ -106,7 +106,7 @@ fn indexes_agree_with_a_scan_at_every_version() {
                 &format!("INSERT DATA {{ GRAPH <{SETTINGS_GRAPH}> {{ {definition} }} }}"),
             );
         }
-        wait_for_index(&cluster, "?s text:query 'river'");
+        wait_for_index(&cluster, "?s text:query (:words :stemmed :keyword 'river')");
         let mut past = Vec::new();
         for round in 0..16 {
             let [deletes, inserts] = [(); 2].map(|()| {
@@ -274,4 +274,15 @@ fn what_is_not_served_is_an_error() {
         let error = Memory::default().query(&select(pattern), None).expect_err(pattern);
         assert!(error.contains(says), "{error}");
     }
+}
+
+#[test]
+fn an_index_of_another_predicate_hides_no_label() {
+    let cluster = Cluster::start(1);
+    let index = format!("<{SETTINGS_GRAPH}> <{}> rdfs:comment", Analyzer::Words.setting());
+    let facts = ":a rdfs:label 'river' . :b rdfs:comment 'river'";
+    cluster
+        .write(&format!("INSERT DATA {{ {facts} GRAPH <{SETTINGS_GRAPH}> {{ {index} }} }}"))
+        .unwrap();
+    assert_eq!(rows(&cluster, "?s text:query 'river'").len(), 2);
 }

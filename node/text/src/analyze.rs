@@ -17,8 +17,8 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfkc_quick};
 /// another version is built again.
 pub const ANALYSIS_VERSION: u32 = 1;
 
-/// A longer word is cut off, and ends with [`CUT`]. That bounds the work of a wildcard.
-const WORD_BYTES_MAX: usize = 512;
+/// In an index, a longer word is cut off, and ends with [`CUT`].
+pub const WORD_BYTES_MAX: usize = 512;
 
 // No word has a control character, so these can mark things.
 /// In a token, the stem follows.
@@ -31,11 +31,24 @@ pub const ONE: char = '\u{4}';
 /// The position of a stemmer in the list of all.
 pub type Language = usize;
 
+/// What becomes of a word of more than [`WORD_BYTES_MAX`].
+#[derive(Clone, Copy, PartialEq)]
+pub enum LongWords {
+    Whole,
+    Cut,
+}
+
 /// Gives `each` the tokens of a literal: a word, perhaps followed by [`STEM`], its language and its
 /// stem.
-pub fn tokens(analyzer: Analyzer, text: &str, tag: &str, mut each: impl FnMut(&str)) {
+pub fn tokens(
+    analyzer: Analyzer,
+    text: &str,
+    tag: &str,
+    long: LongWords,
+    mut each: impl FnMut(&str),
+) {
     let language = if analyzer == Analyzer::Stemmed { language(tag) } else { None };
-    tokens_of_folded(analyzer, &folded(text), language, |_, token| each(token));
+    tokens_of_folded(analyzer, &folded(text), language, long, |_, token| each(token));
 }
 
 /// Gives `each` the words of a folded text, which are slices of it, together with their tokens.
@@ -43,13 +56,14 @@ pub fn tokens_of_folded(
     analyzer: Analyzer,
     text: &str,
     language: Option<Language>,
+    long: LongWords,
     mut each: impl FnMut(&str, &str),
 ) {
     let mut token = String::new();
     words(analyzer, text, |word| {
         token.clear();
-        push_plain(&mut token, word);
-        language.into_iter().for_each(|language| push_stem(&mut token, word, language));
+        push_plain(&mut token, word, long);
+        language.into_iter().for_each(|language| push_stem(&mut token, word, language, long));
         each(word, &token);
     });
 }
@@ -194,14 +208,14 @@ fn is_accent(c: char) -> bool {
 }
 
 /// Appends a word without its accents.
-pub fn push_plain(out: &mut String, word: &str) {
+pub fn push_plain(out: &mut String, word: &str, long: LongWords) {
     if word.is_ascii() && word.len() <= WORD_BYTES_MAX {
         return out.push_str(word);
     }
     let end = out.len() + WORD_BYTES_MAX;
     for c in word.chars() {
         match u32::from(c) {
-            _ if out.len() >= end => return out.push(CUT),
+            _ if out.len() >= end && long == LongWords::Cut => return out.push(CUT),
             // In other scripts, the parts of a letter are no accents.
             ..0x700 | 0x1E00..0x2000 => decompose_canonical(c, |part| push_letter(out, part)),
             _ => push_letter(out, c),
@@ -227,11 +241,11 @@ fn push_letter(out: &mut String, c: char) {
 }
 
 /// Appends what follows a word in its token. Stemmers need the accents, so those go afterwards.
-pub fn push_stem(out: &mut String, word: &str, language: Language) {
+pub fn push_stem(out: &mut String, word: &str, language: Language, long: LongWords) {
     out.extend([STEM, char::from(b'0' + language as u8)]);
     match word.len() <= WORD_BYTES_MAX {
-        true => push_plain(out, &Stemmer::new(Algorithm::all()[language]).stem(word)),
-        false => push_plain(out, word),
+        true => push_plain(out, &Stemmer::new(Algorithm::all()[language]).stem(word), long),
+        false => push_plain(out, word, long),
     }
 }
 

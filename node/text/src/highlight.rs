@@ -5,7 +5,7 @@
 //! they were found. A word counts only if it has added to the score: `"river bank"` marks no `bank`
 //! by itself, and `(cat AND dog) OR bird` no `cat` without a `dog`.
 
-use crate::analyze::{folded_with_origins, tokens_of_folded};
+use crate::analyze::{LongWords, folded_with_origins, tokens_of_folded};
 use crate::query::Query;
 use crate::word::Kind;
 use std::cmp::Reverse;
@@ -227,7 +227,7 @@ fn marked_tokens(query: &Query, text: &str, tag: &str) -> Vec<Token> {
 
     let mut tokens = Vec::new();
     let mut ending_here = 0;
-    tokens_of_folded(query.analyzer, &folded, language, |word, token| {
+    tokens_of_folded(query.analyzer, &folded, language, LongWords::Whole, |word, token| {
         let Some(first) = word.chars().next() else { return };
         let start = word.as_ptr().addr() - folded.as_ptr().addr();
         let end = end_of(start + word.len());

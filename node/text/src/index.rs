@@ -4,7 +4,7 @@
 //! Tokens are sorted, so a prefix is a range of them. They are also one string, in which a
 //! substring is found at the speed of memory.
 
-use crate::analyze::{ANY, Language, ONE, language, split, tokens};
+use crate::analyze::{ANY, CUT, Language, LongWords, ONE, language, split, tokens};
 use crate::word::{Kind, Word, is_near};
 use beam_wire::codec;
 use beam_wire::settings::Analyzer;
@@ -46,6 +46,8 @@ pub struct InvertedIndex {
     entries: Vec<Entry>,
     /// The positions of the entries that have stems, in the order of those.
     by_stem: Vec<u32>,
+    /// The texts with a word that was cut off, ascending. Any wildcard may match them.
+    pub(crate) cut_texts: Vec<u32>,
 }
 
 struct Entry {
@@ -80,7 +82,7 @@ impl IndexBuilder {
         let position = self.keys.len() as u32;
         self.keys.push(key);
         self.languages.push(number(&mut self.tags, tag));
-        tokens(self.analyzer, text, tag, |token| {
+        tokens(self.analyzer, text, tag, LongWords::Cut, |token| {
             self.occurrences.push((number(&mut self.tokens, token), position))
         });
     }
@@ -188,7 +190,12 @@ impl InvertedIndex {
         let mut stemmers = Vec::from_iter(index.tags.iter().filter_map(|tag| language(tag)));
         stemmers.sort_unstable();
         stemmers.dedup();
-        Some(InvertedIndex { by_stem, stemmers, ..index })
+        let cut = index.entries.iter().filter(|entry| index.token(entry).contains(CUT));
+        let cut = cut.flat_map(|entry| &index.postings[widened(&entry.postings)]);
+        let mut cut_texts = Vec::from_iter(cut.copied());
+        cut_texts.sort_unstable();
+        cut_texts.dedup();
+        Some(InvertedIndex { by_stem, stemmers, cut_texts, ..index })
     }
 
     /// The key of each text.
@@ -200,18 +207,21 @@ impl InvertedIndex {
     pub fn bytes(&self) -> usize {
         let lists = [&self.keys, &self.languages, &self.lengths, &self.postings, &self.by_stem];
         let numbers: usize = lists.iter().map(|list| list.capacity()).sum();
-        numbers * size_of::<u32>()
+        (numbers + self.cut_texts.capacity()) * size_of::<u32>()
             + self.dictionary.capacity()
             + self.entries.capacity() * size_of::<Entry>()
     }
 
-    /// The texts with a word, ascending. If the word is weighted, a text is listed once for each
-    /// place.
+    /// The texts that may have a word, ascending. If the word is weighted, a text is listed once
+    /// for each place.
     pub(crate) fn postings_of(&self, word: &Word) -> Cow<'_, [u32]> {
         let entries = self.entries_of(word);
-        let lists = Vec::from_iter(
+        let mut lists = Vec::from_iter(
             entries.iter().map(|i| &self.postings[widened(&self.entries[*i].postings)]),
         );
+        if word.is_wildcard() && !self.cut_texts.is_empty() {
+            lists.push(&self.cut_texts);
+        }
         if let [only] = lists[..] {
             return only.into();
         }

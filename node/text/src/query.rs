@@ -3,8 +3,8 @@
 //! Scores are BM25 as Lucene has it (Kamphuis and others, "Which BM25 do you mean?", ECIR 2020).
 //! They are added in the order of the query.
 
-use crate::analyze::{ANY, CUT, Language, language, tokens};
-use crate::word::Word;
+use crate::analyze::{ANY, Language, LongWords, WORD_BYTES_MAX, language, tokens};
+use crate::word::{EDITS_MAX, Word};
 use beam_wire::message::search::{TextQuery, TextStatistics};
 use beam_wire::settings::Analyzer;
 use std::ops::Range;
@@ -76,20 +76,17 @@ impl Query {
                 &substrings[..substrings.len().min(WORDS_MAX - 1)]
             }
         };
-        // A word that was cut off may have had any substring.
-        let patterns = substrings
-            .iter()
-            .map(|part| format!("{ANY}{part}{ANY}"))
-            .chain([format!("{ANY}{CUT}")]);
-        let words = patterns.map(|pattern| Word::new(analyzer, &pattern, 0)).collect();
-        let clause = |occur, word: usize| Clause { occur, node: Node::Phrase(word..word + 1) };
-        let all =
-            Node::Group((0..substrings.len()).map(|word| clause(Occur::Must, word)).collect());
-        let either = vec![
-            Clause { occur: Occur::Should, node: all },
-            clause(Occur::Should, substrings.len()),
-        ];
-        Ok(Query::new(analyzer, words, Node::Group(either)))
+        let word = |part| Word::new(analyzer, &format!("{ANY}{part}{ANY}"), 0);
+        let clause = |word| Clause { occur: Occur::Must, node: Node::Phrase(word..word + 1) };
+        let all = Node::Group((0..substrings.len()).map(clause).collect());
+        Ok(Query::new(analyzer, substrings.iter().map(word).collect(), all))
+    }
+
+    /// Whether an index can answer it. An index does not tell long words apart.
+    pub fn suits_an_index(&self) -> bool {
+        let edited_bytes = usize::from(EDITS_MAX) * size_of::<char>();
+        let is_short = |word: &Word| word.plain.len() + edited_bytes < WORD_BYTES_MAX;
+        self.words.iter().all(|word| word.is_wildcard() || is_short(word))
     }
 
     /// The number of its words.
@@ -112,7 +109,7 @@ impl Query {
         let mut profile = self.empty_profile();
         let mut ending_here = 0;
         let mut in_phrase = 0;
-        tokens(self.analyzer, text, tag, |token| {
+        tokens(self.analyzer, text, tag, LongWords::Whole, |token| {
             let matching = self.matching_words(token, language);
             if matching != 0 {
                 let counts = profile.frequencies.iter_mut().enumerate();

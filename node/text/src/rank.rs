@@ -98,8 +98,8 @@ impl InvertedIndex {
         }
     }
 
-    /// The scores and keys of the best texts, the best first. To check phrases, it calls `profile`
-    /// with keys.
+    /// The scores and keys of the best texts, the best first. To check phrases and long words, it
+    /// calls `profile` with keys.
     ///
     /// # Errors
     /// Those of `profile`.
@@ -145,10 +145,11 @@ impl InvertedIndex {
                 }
                 let is_new =
                     leaders[..turn].iter().all(|earlier| counted.frequencies[*earlier] == 0);
+                let is_cut = self.cut_texts.binary_search(&text).is_ok();
                 let mut score = query
                     .score(&counted, weights)
                     .filter(|score| is_new && best.would_take(*score, text));
-                if score.is_some() && query.has_phrases() {
+                if is_new && is_cut || score.is_some() && query.has_phrases() {
                     score = query.score(&profile(self.keys[position])?, weights);
                 }
                 score.into_iter().for_each(|score| best.offer(score, text));

@@ -1,7 +1,7 @@
 //! What the tokens of a text must contain if CONTAINS or REGEX is true of it, in any case and with
 //! any analyzer.
 
-use crate::analyze::{folded, push_plain};
+use crate::analyze::{LongWords, folded, push_plain};
 
 /// Shorter substrings are in too many words. More or longer ones exclude little more.
 const BYTES_MIN: usize = 3;
@@ -58,6 +58,6 @@ fn is_folded_alone(c: char) -> bool {
 
 fn plain(letters: &str) -> String {
     let mut plain = String::new();
-    push_plain(&mut plain, &folded(letters));
+    push_plain(&mut plain, &folded(letters), LongWords::Whole);
     plain
 }

@@ -1,4 +1,4 @@
-use crate::analyze::{folded, folded_with_origins, tokens};
+use crate::analyze::{LongWords, folded, folded_with_origins, tokens};
 use crate::*;
 use beam_wire::message::search::{TextQuery, TextStatistics};
 use beam_wire::settings::Analyzer::{self, Keyword, Stemmed, Words};
@@ -165,6 +165,24 @@ fn mistakes_have_a_place_and_a_remedy() {
 }
 
 #[test]
+fn the_end_of_a_long_word_counts() {
+    let [one, other] = ["ttt", "uuu"].map(|end| "s".repeat(560) + end);
+    for analyzer in Analyzer::ALL {
+        let found = |query: &str| {
+            let query = TextQuery::Lucene(query.into());
+            let hits = search(analyzer, &query, &[&one, &other, "s"], 9);
+            Vec::from_iter(hits.into_iter().map(|(_, key)| key))
+        };
+        assert_eq!([found("*ttt"), found("s* -*ttt"), found("*x*")], [&[0][..], &[1, 2], &[]]);
+
+        let whole = Query::parse(&one, analyzer).unwrap();
+        let weights = whole.weights(&TextStatistics::default());
+        let matches = |text| whole.score(&whole.profile(text, ""), &weights).is_some();
+        assert!(matches(&one) && !matches(&other) && !whole.suits_an_index());
+    }
+}
+
+#[test]
 fn substrings_are_in_every_match() {
     let cases = [
         ("^Black cats?$", "black cat"),
@@ -203,12 +221,13 @@ fn substrings_are_in_every_match() {
 fn the_tokens_of_a_version_never_change() {
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
     let mut add = |token: &str| hash.update(format!("{token} ").as_bytes());
-    tokens(Words, &String::from_iter('\0'..'\u{40000}'), "", &mut add);
+    tokens(Words, &String::from_iter('\0'..'\u{40000}'), "", LongWords::Cut, &mut add);
     for tag in ["en", "de", "fr", "es", "fi", "ru", "nb"] {
         tokens(
             Stemmed,
             "generously Häusern mangées informaciones taloissa книгами bilene",
             tag,
+            LongWords::Cut,
             &mut add,
         );
     }

@@ -1,6 +1,6 @@
 //! One word of a query, and the tokens that it matches.
 
-use crate::analyze::{ANY, Language, ONE, is_unspaced, push_plain, push_stem, split};
+use crate::analyze::{ANY, Language, LongWords, ONE, is_unspaced, push_plain, push_stem, split};
 use beam_wire::settings::Analyzer;
 use frostem::Algorithm;
 use levenshtein_automata::{DFA, Distance, LevenshteinAutomatonBuilder, SINK_STATE};
@@ -34,7 +34,7 @@ impl Word {
         static AUTOMATA: [OnceLock<LevenshteinAutomatonBuilder>; EDITS_MAX as usize] =
             [const { OnceLock::new() }; _];
         let mut plain = String::new();
-        push_plain(&mut plain, word);
+        push_plain(&mut plain, word, LongWords::Whole);
         let is_part = analyzer != Analyzer::Keyword && word.starts_with(is_unspaced);
         let kind = if plain.contains([ANY, ONE]) {
             Kind::Wildcard
@@ -56,12 +56,16 @@ impl Word {
         matches!(self.kind, Kind::Exact { .. } | Kind::Character)
     }
 
+    pub fn is_wildcard(&self) -> bool {
+        matches!(self.kind, Kind::Wildcard)
+    }
+
     /// What follows the word in the tokens that have its stem.
     pub fn stem(&self, language: Language) -> Option<&str> {
         let Kind::Exact { accented, stems } = &self.kind else { return None };
         Some(stems.get(language)?.get_or_init(|| {
             let mut stem = String::new();
-            push_stem(&mut stem, accented, language);
+            push_stem(&mut stem, accented, language, LongWords::Whole);
             stem
         }))
     }

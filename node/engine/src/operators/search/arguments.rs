@@ -74,11 +74,11 @@ impl Arguments {
 
     /// How each of its properties is searched, and whether that index is defined.
     pub fn indexes(&self, defined: &[TextIndex]) -> Vec<(TextIndex, bool)> {
-        let mut properties = match (&self.properties[..], defined) {
-            ([], []) => vec![id_of(rdfs::LABEL.as_str())],
-            ([], _) => defined.iter().map(|index| index.predicate).collect(),
-            (named, _) => named.to_vec(),
-        };
+        let mut properties = self.properties.clone();
+        if properties.is_empty() {
+            properties.push(id_of(rdfs::LABEL.as_str()));
+            properties.extend(defined.iter().map(|index| index.predicate));
+        }
         properties.sort_unstable();
         properties.dedup();
         let index_of = |predicate| match defined.iter().find(|index| index.predicate == predicate) {

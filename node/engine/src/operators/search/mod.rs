@@ -206,7 +206,8 @@ impl TextSearch {
                 limit: fetched_max as u64,
                 statistics: (!query.is_weighted()).then(TextStatistics::default),
             };
-            let indexed = if is_defined { in_index(cx, search.clone()).await? } else { None };
+            let may_use = is_defined && query.suits_an_index();
+            let indexed = if may_use { in_index(cx, search.clone()).await? } else { None };
             cx.note(if indexed.is_some() { "text index" } else { "text scan" });
             let mut hits = match indexed {
                 Some(hits) => hits,
