@@ -10,7 +10,7 @@ use beam_engine::{Id, Result};
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::Path;
 use beam_wire::command::Builder;
-use beam_wire::shacl::{SKIPPED, shown};
+use beam_wire::shacl::{SKIPPED, TRUNCATED, shown};
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use oxrdf::NamedNodeRef;
@@ -227,6 +227,11 @@ pub fn triples(
 /// The triples by which a report says what was skipped.
 pub fn skipped(reasons: Vec<String>) -> impl Iterator<Item = [Term; 3]> {
     reasons.into_iter().map(|reason| about_report(Term::Iri(SKIPPED.into()), Term::string(reason)))
+}
+
+/// The triple by which a report says that it has ended at its limit.
+pub fn truncated() -> [Term; 3] {
+    about_report(Term::Iri(TRUNCATED.into()), crate::graph::boolean(true))
 }
 
 fn about_report(predicate: Term, object: Term) -> [Term; 3] {

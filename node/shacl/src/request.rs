@@ -125,6 +125,7 @@ pub fn validate<'a>(
         });
         let scoped = parsing.await?;
         let _held = meter.into_held();
+        scoped.check_have_effect()?;
 
         let mut results = Vec::new();
         for (shapes, scope) in scoped.each() {
@@ -146,7 +147,9 @@ pub fn validate<'a>(
 
         out.emit(Event::Head(Shape::Graph)).await;
         let (mut chunk, mut bytes) = (Vec::new(), 0);
+        let truncated = (results.len() == RESULTS_MAX).then(report::truncated);
         let mut triples = report::triples(results.is_empty(), results)
+            .chain(truncated)
             .chain(report::skipped(scoped.skipped()))
             .peekable();
         while let Some(triple) = triples.next() {

@@ -7,7 +7,8 @@
 use super::graph::{ShapesGraph, boolean, sh};
 use super::model::Shapes;
 use super::parse::{self, Unusable, Usage};
-use super::validator::Warnings;
+use super::summary::lost_checks;
+use super::validator::{Warnings, refuse};
 use beam_engine::parts::{Dataset, Meter, graphs_meant_by, readable};
 use beam_engine::{Result, Rights};
 use beam_wire::graphs::Graphs;
@@ -22,6 +23,9 @@ pub struct ScopedShapes {
     /// The graphs besides the reserved one that links name, also those without shapes so far.
     pub(super) linked: BTreeSet<TermId>,
     pub(super) warnings: Warnings,
+    /// A sentence for each constraint or target that has no effect.
+    lost_checks: Vec<String>,
+    may_skip: bool,
 }
 
 /// The data of one validation.
@@ -56,10 +60,12 @@ impl ScopedShapes {
         };
 
         let mut scoped = ScopedShapes { linked: links.other_graphs(), ..ScopedShapes::default() };
+        scoped.may_skip = unusable == Unusable::Skip;
         for (graph, scopes) in
             links.0.iter().filter_map(|(name, scopes)| Some((graphs.get(name)?, scopes)))
         {
             let shapes = parse::shapes(graph, usage, unusable, meter)?;
+            scoped.lost_checks.extend(lost_checks(graph, &shapes));
             if !shapes.all.is_empty() {
                 scoped.sets.push((shapes, scopes.clone()));
             }
@@ -75,7 +81,18 @@ impl ScopedShapes {
 
     /// A sentence for each constraint or target that is skipped.
     pub(super) fn skipped(&self) -> Vec<String> {
-        self.sets.iter().flat_map(|(shapes, _)| &shapes.skipped).cloned().collect()
+        let cannot_run = self.sets.iter().flat_map(|(shapes, _)| &shapes.skipped);
+        cannot_run.chain(&self.lost_checks).cloned().collect()
+    }
+
+    /// Fails if a constraint has no effect, unless that may be skipped. A write of data does not
+    /// ask, because an earlier release may have stored such shapes.
+    pub(super) fn check_have_effect(&self) -> Result<()> {
+        if self.may_skip || self.lost_checks.is_empty() {
+            return Ok(());
+        }
+        let others = self.sets.iter().flat_map(|(shapes, _)| &shapes.obstacles);
+        refuse(others.chain(&self.lost_checks).cloned().collect())
     }
 
     pub(super) fn each(&self) -> Vec<(&Shapes, Scope)> {

@@ -222,6 +222,9 @@ impl Write {
         env: &'a Env,
     ) -> BoxFuture<'a, Result<Vec<u64>>> {
         Box::pin(async move {
+            if self.has_shape_facts() || self.changes_linked_shapes(shapes) {
+                shapes.check_have_effect()?;
+            }
             if shapes.is_empty() {
                 return Ok(Vec::new());
             }

@@ -30,6 +30,8 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
         "sh:rule has no",
         "hasValueIn> has no",
     ];
+    fails(&load(shapes, &as_shapes), 1, &["3 obstacles", "write sh:minCount"]);
+    succeeds(&cluster.beam(&["config", "set", "skip-unusable-shapes", "true"]));
     fails(&load(shapes, &as_shapes), 0, &notes);
     fails(&cluster.beam(&["validate"]), 0, &notes);
     assert!(succeeds(&cluster.beam(&["export"])).contains("shacl#minCount"));

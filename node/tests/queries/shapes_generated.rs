@@ -8,6 +8,7 @@ use beam_client::{Builder, ClientError, SHAPES_GRAPH, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
 use beam_wire::env::sim::amount;
+use beam_wire::settings::{SETTINGS_GRAPH, SKIP_UNUSABLE};
 use beam_wire::shacl::SH;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -187,6 +188,11 @@ fn writes_under_published_shapes_agree_with_whole_validation() {
                 builder.insert(quad.unwrap().fact, Some(Term::Iri(SHAPES_GRAPH.into()))).unwrap();
             }
         }
+        // DCAT-AP has the unknown term `sh:shape`.
+        let [settings, skip] = [SETTINGS_GRAPH, SKIP_UNUSABLE].map(|iri| Term::Iri(iri.into()));
+        let datatype = "http://www.w3.org/2001/XMLSchema#boolean".into();
+        let skips = [settings, skip, Term::Literal { lexical: "true".into(), datatype }];
+        builder.insert(skips, Some(Term::Iri(SHAPES_GRAPH.into()))).unwrap();
         twins.clear();
         twins.guarded.runtime.block_on(twins.guarded.client.write(builder)).unwrap();
         let shapes = stored(&twins.guarded);

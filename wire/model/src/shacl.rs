@@ -9,6 +9,8 @@ use std::fmt;
 pub const SH: &str = "http://www.w3.org/ns/shacl#";
 /// The predicate by which a report says why a constraint or a target was skipped.
 pub const SKIPPED: &str = "urn:beam:skipped";
+/// The predicate by which a report says that it has ended at [`RESULTS_MAX`].
+pub const TRUNCATED: &str = "urn:beam:truncated";
 /// A validation ends with so many results.
 pub const RESULTS_MAX: usize = 100_000;
 
@@ -85,6 +87,11 @@ impl ValidationReport {
     pub fn skipped(&self) -> Vec<String> {
         let skipped = self.triples.iter().filter(|[_, predicate, _]| text(predicate) == SKIPPED);
         skipped.map(|[.., reason]| text(reason).to_owned()).collect()
+    }
+
+    /// Whether the validation has ended at its limit, so that results may be missing.
+    pub fn is_truncated(&self) -> bool {
+        self.triples.iter().any(|[_, predicate, _]| text(predicate) == TRUNCATED)
     }
 
     /// Returns the results of the report.

@@ -1,13 +1,13 @@
 //! Finds the terms of a shapes graph that have no effect: unknown ones, and known ones where the
 //! parser does not look for them.
 
-use super::places::{CONSTRAINTS, NodeRole, Places, known_terms};
+use super::places::{CONSTRAINTS, NodeRole, Places, is_of_shapes, known_terms};
 use crate::graph::{ShapesGraph, boolean, sh};
 use crate::model::{Shape, Shapes, Test};
 use crate::parse::{self, PATH_OPERATORS};
 use beam_wire::Term;
 use beam_wire::shacl::SH;
-use oxrdf::vocab::rdf;
+use oxrdf::vocab::{rdf, xsd};
 use std::collections::BTreeMap;
 
 /// The classes of SHACL that say what a node is, and need no code.
@@ -28,15 +28,24 @@ const COMPANIONS: [(&str, &[&str]); 6] = [
     ("qualifiedMaxCount", &["qualifiedValueShape"]),
     ("qualifiedValueShapesDisjoint", &["qualifiedValueShape"]),
 ];
+const MISSPELT_SH: &str = "https://www.w3.org/ns/shacl#";
 /// The extensions of other validators, and a frequent misspelling of SHACL's namespace.
 const FOREIGN: [&str; 4] = [
     "http://datashapes.org/dash#",
     "http://rdf4j.org/shacl-extensions#",
     "http://topbraid.org/tosh#",
-    "https://www.w3.org/ns/shacl#",
+    MISSPELT_SH,
 ];
+/// The local names of terms that never make a validator refuse data: those of SHACL 1.0 and 1.2,
+/// and DASH's hints for forms.
+const HARMLESS: &str = "message severity flags ignoredProperties rule prefixes values intent \
+                        agentInstruction codeIdentifier formalized unit suggestedShapesGraph \
+                        abstract apiStatus applicableToClass composite defaultViewForRole editor \
+                        generateClass hidden localConstraint propertyRole readOnly viewer \
+                        suggestionGenerator imports";
 const IMPORTS: &str = "http://www.w3.org/2002/07/owl#imports";
 const UNKNOWN: &str = "it is no term of SHACL Core or SHACL-SPARQL 1.0";
+const LACKS_PARAMETER: &str = "the shape lacks another parameter of its constraint component";
 const NOT_INHERITED: &str =
     "the results of sh:property take it from the property shape, so write it there";
 
@@ -80,6 +89,38 @@ pub fn without_effect<'g>(
         }
     }
     uses
+}
+
+/// Whether a term without effect was meant to have some data refused. A shapes graph may also hold
+/// other things, such as a report.
+pub fn loses_a_check(
+    graph: &ShapesGraph,
+    places: &Places<'_>,
+    node: &Term,
+    (term, reason): &(&str, String),
+) -> bool {
+    let name = term.rsplit('#').next().unwrap_or_default();
+    let is_harmless = HARMLESS.split(' ').any(|own| own == name)
+        || graph.objects(node, term).next().is_none()
+        || places.has(node, NodeRole::Inert)
+        || graph.is_on(node, "deactivated");
+    // The W3C's tests demand that a component without all of its parameters is ignored, and that
+    // only `true` turns a constraint on, and not its other spelling.
+    let is_incomplete =
+        reason == LACKS_PARAMETER || matches!(name, "qualifiedMinCount" | "qualifiedMaxCount");
+    let is_boolean = |value: &Term| matches!(value, Term::Literal { datatype, .. } if datatype == xsd::BOOLEAN.as_str());
+    let is_off = SWITCHES.contains(&name) && graph.objects(node, term).all(is_boolean);
+
+    let is_shape_term = |predicate: &String| {
+        let name = predicate.strip_prefix(SH).or(predicate.strip_prefix(MISSPELT_SH));
+        let meant = name.and_then(|name| known_terms().find(|own| own.eq_ignore_ascii_case(name)));
+        meant.is_some_and(is_of_shapes)
+    };
+    let is_of_a_shape = graph.0[node].keys().any(is_shape_term)
+        || graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")])
+        || places.nested.contains(node)
+        || places.has(node, NodeRole::Query);
+    is_of_a_shape && !is_harmless && !is_incomplete && !is_off
 }
 
 impl<'g> Search<'g> {
@@ -134,7 +175,7 @@ impl<'g> Search<'g> {
         } else if fitting.is_empty() {
             Some("its constraint component has no validator for shapes without an sh:path")
         } else if !fitting.iter().any(|component| self.parameters(component).iter().all(is_given)) {
-            Some("the shape lacks another parameter of its constraint component")
+            Some(LACKS_PARAMETER)
         } else {
             None
         }

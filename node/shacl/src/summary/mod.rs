@@ -50,13 +50,8 @@ impl ShapesSummary {
         )?;
 
         let places = Places::of(graph, &shapes);
-        let mut warnings = Vec::new();
-        for ((iri, reason), nodes) in ineffective::without_effect(graph, &shapes, &places) {
-            let term = iri
-                .strip_prefix(SH)
-                .map_or_else(|| format!("<{iri:.200}>"), |name| format!("sh:{name:.200}"));
-            warnings.push(format!("{term} has no effect in {}: {reason}", some_of(graph, &nodes)));
-        }
+        let uses = ineffective::without_effect(graph, &shapes, &places).into_iter();
+        let mut warnings = Vec::from_iter(uses.map(|(key, nodes)| no_effect(graph, key, &nodes)));
         warnings.extend(unused(graph, &shapes, &places));
 
         let slow = shapes.all.iter().filter(|shape| has_unconnected_query(shape));
@@ -81,6 +76,26 @@ impl ShapesSummary {
             .map(|reason| format!("a constraint or target is skipped, because {reason}"));
         skipped.chain(self.warnings.iter().cloned())
     }
+}
+
+/// A sentence for each constraint or target that has no effect, so that invalid data would pass.
+pub(crate) fn lost_checks(graph: &ShapesGraph, shapes: &Shapes) -> Vec<String> {
+    let places = Places::of(graph, shapes);
+    let mut lost = Vec::new();
+    for (key, mut nodes) in ineffective::without_effect(graph, shapes, &places) {
+        nodes.retain(|node| ineffective::loses_a_check(graph, &places, node, &key));
+        if !nodes.is_empty() {
+            lost.push(no_effect(graph, key, &nodes));
+        }
+    }
+    lost
+}
+
+fn no_effect(graph: &ShapesGraph, (iri, reason): (&str, String), nodes: &[&Term]) -> String {
+    let term = iri
+        .strip_prefix(SH)
+        .map_or_else(|| format!("<{iri:.200}>"), |name| format!("sh:{name:.200}"));
+    format!("{term} has no effect in {}: {reason}", some_of(graph, nodes))
 }
 
 /// The shapes that are not in force, although nothing has deactivated them. A part of such a shape

@@ -20,6 +20,12 @@ fn skip_each_obstacle() {
         (":S sh:property :elsewhere", "a shape with an sh:path"),
         (":S sh:closed true ; sh:property :elsewhere", "an sh:path"),
         (":S sh:property [ sh:path 1 ; sh:class :None ]", "no path of SHACL"),
+        (":S sh:property [ sh:path :owner ; sh:mincount 1 ]", "write sh:minCount"),
+        (":S sh:closed 'true'", "without quotes"),
+        (":S sh:closed sh:ByTypes", "sh:ByTypes is not supported"),
+        (":S sh:property [ sh:path :seats ; sh:singleLine true ]", "sh:singleLine has no effect"),
+        (":T sh:targetclass :Car ; sh:class :None", "write sh:targetClass"),
+        (":T <https://www.w3.org/ns/shacl#targetClass> :Car", "is no term of SHACL"),
         (":S sh:js []", "sh:js is not supported"),
         (":S sh:not :S", "refers to itself"),
         (
@@ -42,6 +48,16 @@ fn skip_each_obstacle() {
         let skipped = validate_all(&[], &quads(&format!("{shapes} ."))).unwrap().skipped();
         assert!(skipped.iter().any(|reason| reason.contains(says)), "{skipped:?}");
     }
+}
+
+#[test]
+fn terms_that_check_nothing_are_no_obstacles() {
+    let shapes = format!(
+        "{USABLE} :S sh:severity sh:Info ; sh:rule [ sh:subject sh:this ] ; sh:closed false ;
+            <http://datashapes.org/dash#viewer> :table ; <http://www.w3.org/2002/07/owl#imports> :o .
+        :report sh:conforms false . :Off sh:deactivated true ; sh:mincount 1 ."
+    );
+    assert!(validate_all(&[], &quads(&shapes)).unwrap().conforms());
 }
 
 #[test]
