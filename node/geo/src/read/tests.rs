@@ -339,3 +339,10 @@ fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_all_formats
         }
     }
 }
+
+#[test]
+fn a_type_that_is_not_served_needs_coordinates_too() {
+    for text in ["TIN garbage", "TIN(garbage)", "CIRCULARSTRING(0 0, 1 1"] {
+        assert!(matches!(read(text), Err(Error::Invalid(_))), "{text}");
+    }
+}

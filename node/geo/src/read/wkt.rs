@@ -23,6 +23,20 @@ const UNSUPPORTED_TYPES: [&str; 7] = [
     "TIN",
 ];
 
+/// Whether a text that begins with a type which Beam does not read has only the tokens of WKT.
+fn is_plausible(text: &str) -> bool {
+    let text = text.split(';').next().unwrap_or_default().to_ascii_uppercase();
+    let is_word = |token: &str| {
+        let names = Kind::ALL.map(|kind| kind.name().to_ascii_uppercase());
+        let mut names = names.iter().map(String::as_str).chain(UNSUPPORTED_TYPES).chain([""]);
+        names.any(|name| Axes::after(name, token).is_some())
+    };
+    let mut tokens = text.split(|sign: char| sign.is_whitespace() || "(,)".contains(sign));
+    let is_whole = text.trim_end().ends_with(')') || text.trim_end().ends_with("EMPTY");
+    is_whole
+        && tokens.all(|token| token.parse::<f64>().is_ok() || token == "EMPTY" || is_word(token))
+}
+
 /// Reads `POINT(13.4 52.5)`, as most stored geometries are written. Any other text is left to
 /// [`read`].
 #[inline]
@@ -189,6 +203,9 @@ impl<'a> Reader<'_, 'a> {
             self.reading.at = start;
             return Err(
                 match UNSUPPORTED_TYPES.into_iter().find(|name| Axes::after(name, word).is_some()) {
+                    Some(_) if !is_plausible(&self.reading.text[start..]) => {
+                        self.expected("coordinates in parentheses after this type")
+                    }
                     Some(name) => Error::Unsupported(format!(
                         "geometries of the type {name} are not supported; write them as lines or \
                          polygons with straight edges"

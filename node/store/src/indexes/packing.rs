@@ -34,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Raise this number whenever a literal may get another group or a larger box than before.
-pub(super) const BOXES_VERSION: u32 = 2;
+pub(super) const BOXES_VERSION: u32 = 3;
 
 /// A part has this fraction of [`Size::SmallSegmentRows`] as objects: 16,384, in 320 KiB.
 const PART_ONE_IN: usize = 4;

@@ -30,7 +30,8 @@ pub(super) struct Elements<'r, 'a> {
     parser: quick_xml::Reader<&'a [u8]>,
     /// The offset at which the parser has begun.
     start: usize,
-    depth: usize,
+    /// The number of open elements.
+    pub depth: usize,
 }
 
 impl<'r, 'a> Elements<'r, 'a> {

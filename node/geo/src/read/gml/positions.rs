@@ -14,33 +14,52 @@ pub(super) type Position = (Coord, Option<f64>);
 #[derive(Default)]
 pub(super) struct Axes {
     pub system: System,
+    /// The order of the system that was named first, for positions outside of any `srsName`.
     has_y_first: bool,
     /// A system was named, or a position was read without one.
     is_settled: bool,
-    /// The numbers for each point of a list, as the last `srsDimension` or `srsName` has it.
+    /// One for each open element with attributes that count, the innermost last.
+    scopes: Vec<Scope>,
+}
+
+/// What an element has said of the positions inside of it.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Scope {
+    depth: usize,
+    has_y_first: Option<bool>,
+    /// The numbers for each point of a list.
     dimension: Option<usize>,
 }
 
 impl Axes {
     /// Takes the attributes of an element that has begun.
     pub fn note<'a>(&mut self, elements: &Elements<'_, 'a>, element: &Element<'a>) -> Result<()> {
-        self.note_system(elements, element)?;
+        self.scopes.retain(|scope| scope.depth < elements.depth);
+        let outer = Scope { depth: elements.depth, ..self.scope() };
+        let mut scope = outer;
+        self.note_system(elements, element, &mut scope)?;
         // GML 3.0 has the shorter name.
         for name in ["dimension", "srsDimension"] {
             if let Some(dimension) = elements.attribute(element, name)? {
                 let dimension =
                     dimension.trim().parse().ok().filter(|number| matches!(number, 2 | 3));
-                self.dimension =
+                scope.dimension =
                     Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
             }
         }
+        self.scopes.extend((scope != outer).then_some(scope));
         Ok(())
+    }
+
+    fn scope(&self) -> Scope {
+        self.scopes.last().copied().unwrap_or_default()
     }
 
     fn note_system<'a>(
         &mut self,
         elements: &Elements<'_, 'a>,
         element: &Element<'a>,
+        scope: &mut Scope,
     ) -> Result<()> {
         let Some(name) = elements.attribute(element, "srsName")? else { return Ok(()) };
         let name = name.trim_ascii();
@@ -51,9 +70,11 @@ impl Axes {
         }
 
         // The names of GML 2 have x first, whatever the EPSG says.
-        let code = name
-            .strip_prefix("EPSG:")
-            .or_else(|| name.strip_prefix("http://www.opengis.net/gml/srs/epsg.xml#"));
+        let after = |prefix: &str| {
+            let (head, code) = name.split_at_checked(prefix.len())?;
+            head.eq_ignore_ascii_case(prefix).then_some(code)
+        };
+        let code = after("EPSG:").or_else(|| after("http://www.opengis.net/gml/srs/epsg.xml#"));
         let code = code.and_then(|code| code.parse().ok());
         let system =
             code.map_or_else(|| super::super::system(name), |code| Ok(System::of_srid(code)))?;
@@ -64,12 +85,13 @@ impl Axes {
                     .into(),
             ));
         }
-        self.has_y_first = code.is_none() && system.has_y_first();
+        let has_y_first = code.is_none() && system.has_y_first();
+        scope.has_y_first = Some(has_y_first);
         if System::has_heights(name) {
-            self.dimension = Some(3);
+            scope.dimension = Some(3);
         }
         if !self.is_settled {
-            (self.system, self.is_settled) = (system, true);
+            (self.system, self.has_y_first, self.is_settled) = (system, has_y_first, true);
         }
         Ok(())
     }
@@ -82,7 +104,7 @@ impl Axes {
         element: &Element<'a>,
         found: &mut dyn FnMut(&mut Elements<'r, 'a>, Position) -> Result<()>,
     ) -> Result<bool> {
-        let has_y_first = self.has_y_first;
+        let has_y_first = self.scope().has_y_first.unwrap_or(self.has_y_first);
         let mut found = |elements: &mut Elements<'r, 'a>, numbers: Numbers| match numbers {
             [None, None, None] => Ok(()),
             [Some(y), Some(x), z] if has_y_first => found(elements, (Coord { x, y }, z)),
@@ -104,7 +126,7 @@ impl Axes {
                     .and_then(|count| text.split_ascii_whitespace().count().checked_div(count));
                 let dimension = counted
                     .filter(|number| matches!(number, 2 | 3))
-                    .or(self.dimension)
+                    .or(self.scope().dimension)
                     .unwrap_or(2);
                 let mut words = text.split_ascii_whitespace().peekable();
                 while words.peek().is_some() {

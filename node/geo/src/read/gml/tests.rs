@@ -31,6 +31,7 @@ fn the_usual_forms_of_all_versions_are_read() {
         ("<Point><name>Gate</><pos>\n\t13 52 7 </></>", "POINT Z (13 52 7)".into()),
         ("<Point coordinates>13, 52</>", "POINT(13 52)".into()),
         ("<Point coord><X>13</><Y>52</></>", "POINT(13 52)".into()),
+        ("<Point srsName='epsg:4326' pos>8 50</>", "POINT(8 50)".into()),
         ("<Point pos></>", "POINT EMPTY".into()),
         (
             "<LineString coordinates cs='|' ts=';' decimal=','>1,5|2;3|4</>",
@@ -164,4 +165,13 @@ fn curves_references_and_mixed_systems_are_unsupported() {
     ] {
         assert!(matches!(read(&gml(short)), Err(Error::Unsupported(_))), "{short}");
     }
+}
+
+#[test]
+fn a_dimension_ends_with_its_element() {
+    let curves =
+        gml("<MultiCurve><curveMember LineString posList srsDimension='3'>8 50 1 9 50 1</>\
+                      <curveMember LineString posList>8 51 9 51 9 52</></>");
+    let text = written(&curves, Format::Wkt);
+    assert_eq!(text, "MULTILINESTRING Z ((8 50 1,9 50 1),(8 51 0,9 51 0,9 52 0))");
 }
