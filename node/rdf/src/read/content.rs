@@ -153,6 +153,10 @@ impl Content {
             return content;
         }
 
+        // All four formats of lines and statements may begin with a version.
+        let version =
+            statement_lines(start).next().filter(|line| lines::is_version(line.as_bytes()));
+        let start = version.and_then(|line| start.split_once(line)).map_or(start, |(_, rest)| rest);
         let Some(first) = statement_lines(start).next() else { return Content::Unknown };
         if graph_of_line(first).is_some() {
             let has_graph = statement_lines(start)

@@ -46,7 +46,7 @@ const NO_DATA: [&str; 19] = [
 /// Whether a file has facts, if its name shows that.
 pub(super) fn is_rdf_by_name(path: &Path) -> Option<bool> {
     let extension = extension(&path.to_string_lossy());
-    let is_rdf = Format::of_input(path).is_some()
+    let is_rdf = Format::of_input(path).is_some() && extension != "xml"
         || PeerFormat::from_name(&extension).is_some()
         || content::UNREAD.contains(&extension.as_str());
     if is_rdf { Some(true) } else { NO_DATA.contains(&extension.as_str()).then_some(false) }
@@ -304,12 +304,15 @@ impl Documents {
         let (first, text) = peek(text, binary::HEAD_BYTES).map_err(failed)?;
         let (text, progress) = (Box::new(text), self.progress.clone());
         let parser = match named {
-            Some(PeerFormat::Thrift) => {
-                self.records("RDF Thrift", Box::new(Thrift::new(progress)), text)
-            }
+            Some(PeerFormat::Thrift) => self.records(
+                "RDF Thrift",
+                Box::new(Thrift::new(progress)),
+                self.options.is_rdf_star,
+                text,
+            ),
             Some(PeerFormat::RdfJson) => self.rdf_json(text).map_err(failed)?,
             None if binary::is_binary(&first) => {
-                self.records("binary RDF", Box::new(Binary::new(progress)), text)
+                self.records("binary RDF", Box::new(Binary::new(progress)), true, text)
             }
             None => return Ok(ControlFlow::Continue(text)),
         };
@@ -325,11 +328,12 @@ impl Documents {
         &self,
         name: &'static str,
         layout: Box<dyn Layout>,
+        is_rdf_star: bool,
         bytes: Box<dyn Read + Send>,
     ) -> Box<dyn Parser> {
         let bytes = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(bytes)));
         let budget = Budget::new(self.allowance.clone(), &self.options);
-        Box::new(Records::new(name, layout, Box::new(bytes), budget))
+        Box::new(Records::new(name, layout, is_rdf_star, Box::new(bytes), budget))
     }
 
     fn rdf_json(&self, text: Box<dyn Read + Send>) -> io::Result<Box<dyn Parser>> {
@@ -438,12 +442,13 @@ impl Documents {
         let text = BufReader::new(allowance.until_cancelled(allowance.limit(text)));
         let text = encoding::decoded(text, options.encoding, format == Format::RdfXml);
         let mut text = text.map_err(|error| self.failed(place, &error))?;
-        let mut may_be_star = matches!(format, Format::Turtle | Format::TriG);
+        let mut may_be_star = !matches!(format, Format::RdfXml | Format::JsonLd);
         if may_be_star {
             let (head, whole) = peek_until_error(text, VERSION_BYTES_MAX);
             (may_be_star, text) = (!content::declares_version(&head), Box::new(whole));
         }
         let is_rdf_star = may_be_star
+            && matches!(format, Format::Turtle | Format::TriG)
             && (options.is_rdf_star || Format::of_star_path(Path::new(&name)).is_some());
 
         let is_named_dataset = matches!(format, Format::NQuads | Format::TriG);
@@ -463,11 +468,11 @@ impl Documents {
         let budget = Budget::new(allowance.clone(), options);
         let parser: Box<dyn Parser> = match (format, evidence) {
             (Format::NTriples, Evidence::Name) => {
-                Box::new(Lines::new(RdfFormat::NTriples, text, options))
+                Box::new(Lines::new(RdfFormat::NTriples, may_be_star, text, options))
             }
             // An export may have many triples before its first quad.
             (Format::NTriples | Format::NQuads, _) => {
-                Box::new(Lines::new(RdfFormat::NQuads, text, options))
+                Box::new(Lines::new(RdfFormat::NQuads, may_be_star, text, options))
             }
             (Format::Turtle | Format::TriG, _) => {
                 let (has_graphs, warns) = (format == Format::TriG, may_be_star && !is_rdf_star);

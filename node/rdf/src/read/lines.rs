@@ -18,6 +18,9 @@ use std::io::Read;
 /// are used.
 const LINES_MAX: usize = 64;
 
+const NOT_IN_RDF_12: &str = "the file declares a version of RDF, which has no `<< s p o >>` here: \
+                             write `<<( s p o )>>`, or remove the line VERSION to read RDF-star";
+
 pub(super) struct Lines {
     sizes: Sizes,
     odd_terms: OddTerms,
@@ -26,7 +29,14 @@ pub(super) struct Lines {
     complete_bytes: usize,
     /// The size of the lines that were cut last.
     cut_bytes: usize,
+    syntax: Syntax,
+}
+
+#[derive(Clone, Copy)]
+struct Syntax {
     format: RdfFormat,
+    /// The file declares no version of RDF, so `<< s p o >>` is a quoted triple.
+    may_be_star: bool,
 }
 
 /// Complete lines, cut from their file.
@@ -37,7 +47,7 @@ pub(crate) struct SomeLines {
     facts: usize,
     /// The number of the first one.
     first: u64,
-    format: RdfFormat,
+    syntax: Syntax,
     /// Why the next line could not be read.
     failure: Option<Box<Invalid>>,
 }
@@ -47,13 +57,19 @@ pub(crate) struct SomeLines {
 pub(crate) struct Line<'t> {
     text: &'t [u8],
     number: u64,
-    format: RdfFormat,
+    syntax: Syntax,
 }
 
 impl Lines {
-    pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, options: &Options) -> Lines {
+    pub(super) fn new(
+        format: RdfFormat,
+        may_be_star: bool,
+        text: Box<dyn Read + Send>,
+        options: &Options,
+    ) -> Lines {
         let (sizes, odd_terms) = (options.sizes.clone(), options.odd_terms);
-        Lines { sizes, odd_terms, text: Text::new(text), complete_bytes: 0, cut_bytes: 0, format }
+        let syntax = Syntax { format, may_be_star };
+        Lines { sizes, odd_terms, text: Text::new(text), complete_bytes: 0, cut_bytes: 0, syntax }
     }
 
     /// The next lines, of which up to so many may have a fact; none at the end.
@@ -63,7 +79,7 @@ impl Lines {
             text,
             facts: 0,
             first: self.text.place().line,
-            format: self.format,
+            syntax: self.syntax,
             failure: None,
         };
         while cut.facts < facts_max && cut.text.len() < CHUNK_BYTES {
@@ -135,7 +151,7 @@ impl Parser for Lines {
         }
         let (mut found, mut end) = (Vec::with_capacity(LINES_MAX), 0);
         let complete = &self.text.bytes()[..self.complete_bytes];
-        for line in numbered(complete, self.text.place().line, self.format).take(LINES_MAX) {
+        for line in numbered(complete, self.text.place().line, self.syntax).take(LINES_MAX) {
             end += line.text.len();
             line.parse(&self.sizes, self.odd_terms, |each| found.push(each));
         }
@@ -150,7 +166,7 @@ impl Parser for Lines {
 
 impl SomeLines {
     pub fn iter(&self) -> impl Iterator<Item = Line<'_>> {
-        numbered(&self.text, self.first, self.format)
+        numbered(&self.text, self.first, self.syntax)
     }
 
     /// See [`super::Chunk::size`].
@@ -172,7 +188,7 @@ impl<'t> Line<'t> {
     /// The texts of its terms, if it is a [`plain`] line.
     pub fn words(self) -> Option<plain::Words<'t>> {
         let short = str::from_utf8(self.text).ok().filter(|line| line.len() < PART_BYTES)?;
-        plain::words(short, self.format.supports_datasets())
+        plain::words(short, self.syntax.format.supports_datasets())
     }
 
     /// Calls `each` with its fact as the database gets it and the links of its quoted triples, or
@@ -190,17 +206,20 @@ impl<'t> Line<'t> {
         }
         // Joined files have byte-order marks within.
         let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
+        if is_version(line) {
+            return;
+        }
+        let Syntax { format, may_be_star } = self.syntax;
         let place = |column| LineAndColumn { line: self.number, column };
-        let (column, message) = match parse_line(&RdfParser::from_format(self.format), line, sizes)
-        {
+        let (column, message) = match parse_line(&RdfParser::from_format(format), line, sizes) {
             Ok(quads) => return quads.into_iter().for_each(|quad| each(Ok(quad))),
             Err(error) => error,
         };
 
         let mut repairs = Vec::new();
-        let mut lenient =
-            |odd_terms| parse_leniently(line, self.format, odd_terms, sizes, &mut repairs);
+        let mut lenient = |odd_terms| parse_leniently(line, format, odd_terms, sizes, &mut repairs);
         let (column, message) = match (lenient(odd_terms), odd_terms) {
+            (Ok(Parsed::Star(_)), _) if !may_be_star => (column, NOT_IN_RDF_12.into()),
             (Ok(quads), OddTerms::Keep | OddTerms::Repair) | (Ok(quads @ Parsed::Star(_)), _) => {
                 repairs
                     .into_iter()
@@ -215,6 +234,13 @@ impl<'t> Line<'t> {
         };
         each(Err(Invalid::part(place(column), message, line)));
     }
+}
+
+/// Whether a line is the directive `VERSION "1.2"`, perhaps with a comment.
+pub(super) fn is_version(line: &[u8]) -> bool {
+    let Some(rest) = line.trim_ascii_start().strip_prefix(b"VERSION") else { return false };
+    let parts = Vec::from_iter(rest.splitn(3, |byte| *byte == b'"').map(<[u8]>::trim_ascii));
+    matches!(parts[..], [[], _, [] | [b'#', ..]])
 }
 
 /// What a line has that the strict parser refuses.
@@ -312,8 +338,8 @@ pub(crate) fn parse_term(word: &str) -> Option<Term> {
     })
 }
 
-fn numbered(text: &[u8], first: u64, format: RdfFormat) -> impl Iterator<Item = Line<'_>> {
-    split(text).zip(first..).map(move |(text, number)| Line { text, number, format })
+fn numbered(text: &[u8], first: u64, syntax: Syntax) -> impl Iterator<Item = Line<'_>> {
+    split(text).zip(first..).map(move |(text, number)| Line { text, number, syntax })
 }
 
 /// The fact of a line, if it has one; or the column of the first error and its message.

@@ -11,7 +11,7 @@ use super::{Found, Invalid, PART_BYTES, Parser, Quad, check_size, too_large};
 use crate::convert::beginning;
 use beam_wire::command::Builder;
 use beam_wire::env::Size;
-use beam_wire::term::{Term, XSD_STRING};
+use beam_wire::term::{Term, XSD};
 use json_event_parser::{JsonEvent, LowLevelJsonParser};
 use std::io::Read;
 
@@ -52,6 +52,8 @@ struct Value {
     text: Option<String>,
     language: Option<String>,
     datatype: Option<String>,
+    /// The datatype that a text without quotes has, unless another is named.
+    bare_datatype: Option<&'static str>,
     graphs: Vec<Option<String>>,
 }
 
@@ -188,10 +190,19 @@ impl RdfJson {
                     )));
                 }
             };
-            match self.event()? {
-                JsonEvent::String(text) if slot.is_none() => *slot = Some(text.into_owned()),
+            // DBpedia writes the values of literals without quotes.
+            let (text, datatype) = match (self.event()?, &*key, slot.is_none()) {
+                (JsonEvent::String(text), _, true) => (text.into_owned(), None),
+                (JsonEvent::Boolean(truth), "value", true) => (truth.to_string(), Some("boolean")),
+                (JsonEvent::Number(text), "value", true) => {
+                    let datatype =
+                        if text.contains(['.', 'e', 'E']) { "double" } else { "integer" };
+                    (text.into_owned(), Some(datatype))
+                }
                 _ => return Err(self.fatal(format!("a value must have one string for {key:?}"))),
-            }
+            };
+            *slot = Some(text);
+            value.bare_datatype = value.bare_datatype.or(datatype);
         }
         Ok(value)
     }
@@ -245,9 +256,8 @@ impl RdfJson {
             Ok(JsonEvent::StartArray) => JsonEvent::StartArray,
             Ok(JsonEvent::EndArray) => JsonEvent::EndArray,
             Ok(JsonEvent::Null) => JsonEvent::Null,
-            Ok(JsonEvent::Number(_) | JsonEvent::Boolean(_)) => {
-                return Err(self.fatal("RDF/JSON has strings, and no numbers or booleans".into()));
-            }
+            Ok(JsonEvent::Number(text)) => JsonEvent::Number(text.into_owned().into()),
+            Ok(JsonEvent::Boolean(truth)) => JsonEvent::Boolean(truth),
             Err(error) => return Err(self.fatal(error.message().to_owned()).in_text(&self.text)),
         }))
     }
@@ -277,7 +287,9 @@ impl Value {
             },
             (Some("literal"), None) => Term::Literal {
                 lexical: text,
-                datatype: self.datatype.unwrap_or_else(|| XSD_STRING.into()),
+                datatype: self
+                    .datatype
+                    .unwrap_or_else(|| [XSD, self.bare_datatype.unwrap_or("string")].concat()),
             },
             _ => return Err("the \"type\" of a value must be uri, bnode or literal".into()),
         })

@@ -29,6 +29,8 @@ pub(super) struct Records {
     /// The name of the format, for messages.
     name: &'static str,
     layout: Box<dyn Layout>,
+    /// Whether a triple in a fact is a quoted one, and no triple term.
+    is_rdf_star: bool,
     input: Input,
 }
 
@@ -75,25 +77,37 @@ impl Records {
     pub fn new(
         name: &'static str,
         layout: Box<dyn Layout>,
+        is_rdf_star: bool,
         bytes: Box<dyn BufRead + Send>,
         budget: Budget,
     ) -> Records {
         Records {
             name,
             layout,
+            is_rdf_star,
             input: Input { bytes, offset: 0, record_bytes: 0, declared_bytes: 0, budget },
         }
     }
 
-    /// Checks the terms of a fact. Both formats come from stores of RDF-star, so a triple becomes a
-    /// reifier, unless `rdf:reifies` shows RDF 1.2.
+    /// Checks the terms of a fact. In RDF-star, a triple becomes a reifier, unless
+    /// `rdf:reifies` shows RDF 1.2.
     fn admit(&self, mut quad: Quad, repairs: &mut Vec<String>) -> Result<Quad, String> {
         let odd_terms = self.input.budget.odd_terms;
         quad.fact
             .iter_mut()
             .chain(&mut quad.graph)
             .try_for_each(|term| odd_terms.admit(term, repairs))?;
-        star::replace_quoted(&mut quad.fact).map(|()| quad)
+        if self.is_rdf_star {
+            return star::replace_quoted(&mut quad.fact).map(|()| quad);
+        }
+        let mut fact = &quad.fact;
+        while let [Term::Iri(_) | Term::Blank(_), _, Term::Triple(inner)] = fact {
+            fact = inner;
+        }
+        if let Term::Triple(_) = fact[0] {
+            return Err("only RDF-star has a triple as a subject: use the option rdf-star".into());
+        }
+        Ok(quad)
     }
 }
 

@@ -3,6 +3,7 @@ use std::io::Write;
 
 mod archives;
 mod contexts;
+mod conversions;
 mod generated;
 mod invalid;
 mod jsonld;

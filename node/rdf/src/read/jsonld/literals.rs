@@ -85,7 +85,10 @@ pub(super) fn of_scalar(
                 .filter(|_| datatype.and_then(|iri| iri.strip_prefix(XSD)) != Some("double"))
             {
                 Some(integer) => typed(integer, "integer"),
-                None => typed(number.as_double(), "double"),
+                None if datatype.is_some_and(|iri| iri.strip_prefix(XSD) != Some("double")) => {
+                    typed(number.as_double(), "double")
+                }
+                None => typed(Decimal::shortest(text).unwrap_or(number).as_double(), "double"),
             }
         }
         (other, _) => typed(matches!(other, Value::Boolean(true)).to_string(), "boolean"),
@@ -108,11 +111,9 @@ fn write_canonical(json: &Json, text: &mut String) -> Result<(), Fault> {
         Value::Null | Value::Outlined => text.push_str("null"),
         Value::Boolean(value) => text.push_str(&value.to_string()),
         Value::String(string) => text.push_str(&quoted(string)),
-        Value::Number(number) => match number.parse::<f64>() {
-            Ok(number) if number.is_finite() => {
-                text.push_str(&Decimal::of(&format!("{number:e}")).as_in_javascript())
-            }
-            _ => return invalid(json.at, "this number is too large for a JSON literal"),
+        Value::Number(number) => match Decimal::shortest(number) {
+            Some(number) => text.push_str(&number.as_in_javascript()),
+            None => return invalid(json.at, "this number is too large for a JSON literal"),
         },
         Value::Array(items) => {
             text.push('[');
@@ -160,6 +161,12 @@ impl Decimal {
         let significant = all.trim_start_matches('0');
         let point = significant.len() as i64 - fraction.len() as i64 + i64::from(exponent);
         Decimal { sign, digits: significant.trim_end_matches('0').to_owned(), point }
+    }
+
+    /// The fewest digits that give the same double; none if the number is too large for one.
+    fn shortest(text: &str) -> Option<Decimal> {
+        let double = text.parse::<f64>().ok().filter(|double| double.is_finite())?;
+        Some(Decimal::of(&format!("{double:e}")))
     }
 
     fn as_integer(&self) -> Option<String> {

@@ -157,7 +157,7 @@ fn the_context_of_a_type_holds_in_an_index_map_but_not_in_another_node() {
 }
 
 #[test]
-fn numbers_keep_all_their_digits() {
+fn integers_keep_all_their_digits_and_doubles_those_that_count() {
     let text = r#"{"@id": "urn:a", "urn:p": [12345678901234567890, 1.50, 1.0e2, -0, 1e21, 0.1234567890123456789, -25e-4]}"#;
     let values = Vec::from_iter(
         facts_of(text)
@@ -168,7 +168,7 @@ fn numbers_keep_all_their_digits() {
         r#""-2.5E-3" double>"#,
         r#""0" integer>"#,
         r#""1.0E21" double>"#,
-        r#""1.234567890123456789E-1" double>"#,
+        r#""1.2345678901234568E-1" double>"#,
         r#""1.5E0" double>"#,
         r#""100" integer>"#,
         r#""12345678901234567890" integer>"#,

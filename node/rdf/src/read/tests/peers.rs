@@ -85,7 +85,7 @@ fn a_value_of_rdf_json_is_in_each_of_its_graphs() {
 #[test]
 fn an_error_in_rdf_json_names_its_line_and_column() {
     for (value, column, expected) in [
-        (r#"{"type": "literal", "value": 1}"#, 30, "no numbers"),
+        (r#"{"type": "literal", "value": []}"#, 30, "one string"),
         (r#"{"type": "uri", "iri": "a:o"}"#, 17, "no key \"iri\""),
         (r#"{"type": "iri", "value": "a:o"}"#, 31, "uri, bnode or literal"),
         (r#"{"type": "uri"}"#, 15, "lacks the key \"value\""),

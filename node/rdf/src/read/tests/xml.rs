@@ -276,15 +276,13 @@ fn xml_literals_are_canonical_and_declare_the_namespaces_that_they_use() {
             &format!(r#"<p xmlns:rdf="{RDF}" rdf:parseType="Resource"></p>"#),
         ),
     ] {
-        for kind in ["Literal", "Other"] {
-            let text = document(&format!(
-                "<e:A><e:p rdf:parseType='{kind}' xml:lang=''>{content}</e:p></e:A>"
-            ));
-            let found = quads(text, Format::RdfXml).unwrap_or_else(|error| panic!("{error}"));
-            let expected =
-                Term::Literal { lexical: canonical.into(), datatype: format!("{RDF}XMLLiteral") };
-            assert_eq!((found.len(), &found[1].fact[2]), (2, &expected));
-        }
+        let text = document(&format!(
+            "<e:A><e:p rdf:parseType='Literal' xml:lang=''>{content}</e:p></e:A>"
+        ));
+        let found = quads(text, Format::RdfXml).unwrap_or_else(|error| panic!("{error}"));
+        let expected =
+            Term::Literal { lexical: canonical.into(), datatype: format!("{RDF}XMLLiteral") };
+        assert_eq!((found.len(), &found[1].fact[2]), (2, &expected));
         roxmltree::Document::parse(&format!("<a>{canonical}</a>")).unwrap();
     }
     assert_eq!(value("<e:p rdf:parseType='Literal'/>"), format!("\"\"^^<{RDF}XMLLiteral>"));

@@ -47,10 +47,13 @@ pub(super) enum Version {
 }
 
 impl Scope {
-    /// A reference stays relative if there is no base.
+    /// A reference stays relative if there is no base. One with spaces around an absolute IRI stays
+    /// as it is, so that it gets the same repair as in other formats.
     pub fn resolve(&self, reference: String) -> String {
         match &self.base {
-            Some(base) if !beam_iri::is_absolute(&reference) => beam_iri::resolve(base, &reference),
+            Some(base) if !beam_iri::is_absolute(reference.trim()) => {
+                beam_iri::resolve(base, &reference)
+            }
             _ => reference,
         }
     }

@@ -322,12 +322,20 @@ impl Grammar {
         Ok(Content::Node(object))
     }
 
-    /// An unknown `rdf:parseType` counts as `Literal`.
+    /// The standard takes an unknown `rdf:parseType` for `Literal`, but whole descriptions would
+    /// then vanish into a string.
     fn content_by_type(&mut self, parse_type: &str, attributes: &Attributes) -> Outcome<Content> {
+        if !matches!(parse_type, "Resource" | "Collection" | "Triple" | "Literal") {
+            let types = "write Resource, Collection, Triple, or Literal to keep the markup as text";
+            return Err(
+                format!("rdf:parseType=\"{}\" is unknown: {types}", short(parse_type)).into()
+            );
+        }
         // Some programs name the datatype of an XML literal, too.
-        let is_literal = !matches!(parse_type, "Resource" | "Collection" | "Triple");
+        let names_xml = parse_type == "Literal"
+            && attributes.datatype.as_deref() == Some(oxrdf::vocab::rdf::XML_LITERAL.as_str());
         attributes.allow_only(
-            if is_literal { &["datatype"] } else { &[] },
+            if names_xml { &["datatype"] } else { &[] },
             "a property with rdf:parseType",
         )?;
         if let Some((name, _)) = attributes.properties.first() {
