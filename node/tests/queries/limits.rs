@@ -1,7 +1,7 @@
 //! What one partition answers within a limit of memory, several partitions answer within the same
 //! limit.
 
-use crate::cluster::{Cluster, PREFIXES};
+use crate::cluster::{Cluster, PREFIXES, rows};
 use beam_client::{Position, Scope, Statement};
 use beam_wire::env::{Size, Sizes};
 
@@ -85,4 +85,13 @@ fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
             assert!(rows(query, Some(MEMORY_BYTES)) == *expected, "{query} in {partitions}");
         }
     }
+}
+
+#[test]
+fn a_range_of_steps_under_distinct_does_not_follow_each_chain() {
+    let cluster = Cluster::with(1, None, Sizes::default());
+    let links = |i| [i + 1, 7 * i + 3, 11 * i + 5].map(|to| format!(":n{i} :p :n{} . ", to % 200));
+    let facts = String::from_iter((0..200).flat_map(links));
+    cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
+    assert_eq!(rows(&cluster, "SELECT DISTINCT ?t { :n0 :p{1,32} ?t }").len(), 200);
 }

@@ -272,3 +272,28 @@ fn other_extensions_are_named_with_their_remedy() {
         assert!(message.contains(advice), "{query}: {message}");
     }
 }
+
+#[test]
+fn the_label_service_binds_a_name_that_only_an_inner_scope_has() {
+    let facts = memory(
+        "PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#>
+        :a a :T ; rdfs:label 'Ann'@en . :b a :T ; rdfs:label 'Bo'@en, 'Beau'@fr .",
+    );
+    let service = |triples| {
+        format!("SERVICE wikibase:label {{ bd:serviceParam wikibase:language 'en' . {triples} }}")
+    };
+    let french = "?i rdfs:label ?iLabel FILTER(LANG(?iLabel) = 'fr')";
+    for (pattern, expected) in [
+        (format!("FILTER NOT EXISTS {{ {french} }}"), "a Ann@en"),
+        (format!("MINUS {{ {french} }}"), "a Ann@en"),
+        (format!("{{ SELECT ?i {{ {french} }} }}"), "b Bo@en"),
+        ("{ SELECT ?i ?iLabel { ?i a :T } }".into(), "a Ann@en | b Bo@en"),
+    ] {
+        let query = format!("SELECT ?i ?iLabel {{ ?i a :T {pattern} {} }}", service(""));
+        assert_eq!(rows(&facts, &query), expected, "{pattern}");
+    }
+
+    let named = service("?i rdfs:label ?n");
+    let query = format!("SELECT ?i ?j {{ ?i a :T {named} ?j rdfs:label ?n }}");
+    assert_eq!(rows(&facts, &query), "a a | b b");
+}

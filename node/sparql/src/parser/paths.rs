@@ -81,7 +81,8 @@ impl Parser<'_> {
                 "the smaller number of repetitions comes first: :p{1,3}",
             ));
         }
-        self.expand(2 * most.unwrap_or(least + 1) * step.bytes())?;
+        let lengths = most.map_or(1, |most| most - least + 1);
+        self.expand((2 * least + lengths * (lengths + 1)) * step.bytes())?;
 
         let none = || Path::Sequence(Vec::new());
         let mut parts = vec![step.clone(); least];
@@ -171,9 +172,12 @@ impl Parser<'_> {
     }
 }
 
-/// One step, or up to so many.
+/// One sequence for each length. Under DISTINCT, a sequence drops repeated rows after each step,
+/// which nested alternatives would not.
 fn up_to(step: &Path, most: usize) -> Path {
-    (1..most).fold(step.clone(), |rest, _| {
-        Path::Alternative(vec![step.clone(), Path::Sequence(vec![step.clone(), rest])])
-    })
+    let longer = (2..=most).map(|length| Path::Sequence(vec![step.clone(); length]));
+    match most {
+        1 => step.clone(),
+        _ => Path::Alternative([step.clone()].into_iter().chain(longer).collect()),
+    }
 }

@@ -93,23 +93,30 @@ struct Labels<'a> {
     made: usize,
 }
 
-/// The variables that a SELECT mentions, and that none of its triple patterns, tables and AS binds.
+/// The variables with the names of texts that a SELECT mentions, and that nothing binds for it.
 type Unbound = BTreeSet<Variable>;
 
 impl Labels<'_> {
     /// Expands the services of a SELECT, or of a whole pattern without one. `unbound` has the
     /// variables of its templates.
     fn select(&mut self, pattern: &mut Pattern, mut unbound: Unbound) -> Result<()> {
-        let mut bound = BTreeSet::new();
         let mut visited = 0;
-        sort_variables(Child::Pattern(pattern), &mut [&mut unbound, &mut bound], &mut visited);
-        self.meter.spend(200 * visited)?;
-        let names = &unbound - &bound;
+        pattern.variables(&mut |variable| {
+            visited += 1;
+            unbound.insert(variable.clone());
+        });
+        unbound.retain(|variable| Wanted::by_name(variable).is_some());
+        self.meter.spend(200 * visited * (1 + unbound.len()))?;
 
-        match pattern {
-            Pattern::Project(inner, _) => self.visit(Child::Pattern(inner), &names),
-            other => self.visit(Child::Pattern(other), &names),
+        let pattern = match pattern {
+            Pattern::Project(inner, _) => &mut **inner,
+            other => other,
+        };
+        unbound.retain(|variable| !binds(pattern, variable));
+        for variable in &unbound {
+            hide_in_inner_scopes(Child::Pattern(pattern), variable);
         }
+        self.visit(Child::Pattern(pattern), &unbound)
     }
 
     fn visit(
@@ -144,6 +151,8 @@ impl Labels<'_> {
             Element::Optional(pattern, conditions) => is_service(pattern) && conditions.is_empty(),
             _ => false,
         };
+        let places = elements.iter().enumerate().filter(|(_, element)| is_asked(element));
+        let first = places.map(|(place, _)| place).next().unwrap_or_default();
         let services = Vec::from_iter(elements.extract_if(.., |element| is_asked(element)));
         let mut children = Vec::new();
         elements
@@ -163,9 +172,18 @@ impl Labels<'_> {
             let Pattern::Sequence(rest) = rest else { unreachable!("it was made above") };
             *elements = rest;
 
-            for text in wanted.iter().filter(|text| !bound.contains(&text.target)) {
-                let position = elements.iter().position(|element| reads(element, &text.target));
-                let position = position.unwrap_or(elements.len());
+            for text in &wanted {
+                let binder = |element: &Element| element_binds(element, &text.target);
+                let position = match elements.iter().position(binder) {
+                    Some(later)
+                        if later >= first && matches!(elements[later], Element::Join(_)) =>
+                    {
+                        later
+                    }
+                    _ if bound.contains(&text.target) => continue,
+                    _ => (elements.iter().position(|element| reads(element, &text.target)))
+                        .unwrap_or(elements.len()),
+                };
                 elements.splice(position..position, self.look_up(text, &languages)?);
             }
         }
@@ -323,39 +341,68 @@ fn reads(element: &Element, variable: &Variable) -> bool {
     is_read
 }
 
-/// Adds each variable to the first set, and to the second one if a triple pattern, a table or AS
-/// binds it.
-fn sort_variables(
-    node: Child<&Pattern, &Expression, &Variable>,
-    sets: &mut [&mut BTreeSet<Variable>; 2],
-    visited: &mut usize,
-) {
-    *visited += 1;
-    match node {
-        Child::Variable(variable) => sets[0].extend([variable.clone()]),
-        Child::Expression(expression) => {
-            expression.children(&mut |child| sort_variables(child, sets, visited))
+/// Whether a row of a pattern may have a value for a variable, without the services of its SELECT.
+fn binds(pattern: &Pattern, variable: &Variable) -> bool {
+    let mut is_bound = false;
+    match pattern {
+        Pattern::Triples(_) | Pattern::Path(_) | Pattern::Values(_) | Pattern::Service(..) => {
+            pattern.variables(&mut |own| is_bound |= own == variable)
         }
-        Child::Pattern(
-            pattern @ (Pattern::Triples(_)
-            | Pattern::Path(_)
-            | Pattern::Values(_)
-            | Pattern::Service(..)),
-        ) => {
-            pattern.variables(&mut |variable| {
-                *visited += 1;
-                sets[1].insert(variable.clone());
-            });
+        Pattern::Sequence(elements) => {
+            return elements.iter().any(|element| element_binds(element, variable));
+        }
+        Pattern::Project(inner, selected) => {
+            let may_bind = || has_service(Child::Pattern(inner)) || binds(inner, variable);
+            return selected.contains(variable) && may_bind();
+        }
+        _ => pattern.children(&mut |child| {
+            is_bound |= matches!(child, Child::Pattern(inner) if binds(inner, variable))
+        }),
+    }
+    is_bound
+}
+
+fn element_binds(element: &Element, variable: &Variable) -> bool {
+    match element {
+        Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern) => {
+            binds(pattern, variable)
+        }
+        Element::Bind(own, _) => own == variable,
+        Element::Minus(_) => false,
+    }
+}
+
+/// Renames a variable where EXISTS or a sub-select has one of that name, which must not get the
+/// text that the service binds.
+fn hide_in_inner_scopes(
+    node: Child<&mut Pattern, &mut Expression, &mut Variable>,
+    variable: &Variable,
+) {
+    let hide = |pattern: &mut Pattern| {
+        let hidden = Variable::new_unchecked(format!("_:inner {}", variable.as_str()));
+        pattern.variables_mut(&mut |own| {
+            if own == variable {
+                *own = hidden.clone();
+            }
+        })
+    };
+    match node {
+        Child::Pattern(pattern @ Pattern::Project(..)) => {
+            if !has_service(Child::Pattern(pattern)) {
+                hide(pattern)
+            }
         }
         Child::Pattern(pattern) => {
-            for element in
-                if let Pattern::Sequence(elements) = pattern { &elements[..] } else { &[] }
-            {
-                if let Element::Bind(variable, _) = element {
-                    sets[1].insert(variable.clone());
-                }
-            }
-            pattern.children(&mut |child| sort_variables(child, sets, visited));
+            pattern.children_mut(&mut |child| hide_in_inner_scopes(child, variable))
         }
+        Child::Expression(Expression::Exists(pattern)) => {
+            if binds(pattern, variable) {
+                hide(pattern)
+            }
+        }
+        Child::Expression(expression) => {
+            expression.children_mut(&mut |child| hide_in_inner_scopes(child, variable))
+        }
+        Child::Variable(_) => {}
     }
 }
