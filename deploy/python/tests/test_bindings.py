@@ -63,6 +63,14 @@ class Names(unittest.TestCase):
         updated = database().update("INSERT { $s <urn:p> ?größe } WHERE {}", {"?s": new_iri(), "größe": 1})
         self.assertEqual(updated.inserted, 1)
 
+    def test_nothing_is_not_taken_for_no_restriction(self) -> None:
+        nothing: Any
+        for nothing in ([], (), set(), ""):
+            with self.assertRaisesRegex(TypeError, "`bindings` is a dict"):
+                database().update("DELETE WHERE { ?s <urn:never> ?o }", nothing)
+        with self.assertRaisesRegex(ValueError, "would restrict nothing"):
+            database().query("ASK {}", parameters={"default-graph-uri": ""})
+
     def test_a_variable_is_bound_once(self) -> None:
         for bindings in ({"a": 1, "?a": 2}, {"a": 1, "?a": [2]}, {("a", "a"): [(1, 2)]}):
             self.assertRaisesRegex(ValueError, "twice", database().query, "SELECT ?a {}", bindings)

@@ -172,6 +172,19 @@ class Cells(Case):
                     db.insert(rows, "s", "urn:")
                     self.assertEqual(stored(db), expected)
 
+    def test_floats_become_the_terms_of_their_source(self) -> None:
+        def written(values: Any, **options: Any) -> list[str]:
+            db = new_database()
+            db.insert(pandas.DataFrame({"s": [A] * len(values), "v": values}), "s", {"v": "urn:p"}, **options)
+            return [str(row["o"]) for row in db.query("SELECT ?o { ?s ?p ?o }").terms()]
+
+        self.assertEqual(written([800, None], datatypes={"v": XSD + "gYear"}), ["0800"])
+        self.assertEqual(written([1234, None], datatypes={"v": XSD + "string"}), ["1234"])
+        self.assertEqual(written(numpy.float32([19.99]), datatypes={"v": XSD + "decimal"}), ["19.99"])
+        for options in ({"iris": {"v": "urn:r:"}}, {"datatypes": {"v": XSD + "integer"}}):
+            with self.assertRaisesRegex(ValueError, "may have lost digits"):
+                written([9007199254740993, None], **options)
+
     def test_missing_values_make_no_fact(self) -> None:
         missing = [None, math.nan, pandas.NA, pandas.NaT, numpy.datetime64("NaT", "s"), numpy.float32("nan")]
         self.check(set(), [{"s": A, "p": value} for value in missing], "s", "urn:")
@@ -317,14 +330,15 @@ class Replacing(Case):
             db.insert(rows, "s", "urn:", **options)
             self.assertEqual(stored(db), facts(expected))
 
-    def test_the_union_of_graphs_changes_nothing(self) -> None:
+    def test_under_the_union_no_old_value_stays(self) -> None:
         db = new_database()
         beam("config", "set", "union-default-graph", "true", "--database", db.database)
         db.insert([(A, B, 1)], graph="urn:g")
-        with mock.patch("beam_rdf._notice.LOG") as log:
+        with self.assertRaisesRegex(beam_rdf.BeamError, "<urn:g>"):
             db.insert([(A, B, 2)], replace=True)
-        log.warning.assert_not_called()
-        self.assertEqual(sorted(row.o for row in db.query("SELECT ?o { ?s ?p ?o }")), [1, 2])
+        db.insert([(A, B, 3)], graph="urn:g", replace=True)
+        db.insert([(A, B, 4)], graph="urn:x-arq:DefaultGraph", replace=True)
+        self.assertEqual(sorted(row.o for row in db.query("SELECT ?o { ?s ?p ?o }")), [3, 4])
 
     def test_a_transaction_takes_what_is_too_much_for_one_call(self) -> None:
         db = new_database()

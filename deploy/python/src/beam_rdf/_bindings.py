@@ -49,7 +49,7 @@ def bind(text: str, bindings: Bindings | None) -> Bound:
     elif isinstance(bindings, Mapping):
         for key, value in bindings.items():
             _add(bound, text, key, value)
-    elif bindings:
+    elif bindings is not None:
         raise TypeError(
             f"`bindings` is a dict or a data frame, not a {type(bindings).__name__}: bind rows as {{('a', 'b'): rows}}"
         )

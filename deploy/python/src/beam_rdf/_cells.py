@@ -6,6 +6,7 @@ What the caller declares for a column counts first, then the class of a value, a
 import math
 import numbers
 import re
+import sys
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from ._values import has_values, is_integer_type, to_term, to_value
 
 Writer = Callable[[Any], str]
 
+_EXACT_BELOW = 2**sys.float_info.mant_dig
 _SUFFIXES = {name: f'"^^<{XSD}{name}>' for name in ("integer", "double", "decimal")}
 _MIDNIGHT = re.compile(r"T00:00:00(Z|[-+]..:..)?$")
 # These parts are valid, although Python's values cannot hold them.
@@ -161,12 +163,18 @@ def _prefixed(prefix: str, text: str) -> str:
 
 
 def _identifier(value: object) -> str:
-    # pandas turns the integers of a column into floats if one is missing.
     if isinstance(value, float) and value.is_integer():
-        return str(int(value))
+        return _digits(value)
     if isinstance(value, (str, numbers.Integral, uuid.UUID)) and not isinstance(value, bool):
         return str(value)
     raise TypeError(f"{value!r} cannot become an IRI: give an IRI, or a str, an int or a UUID with a prefix in `iris`")
+
+
+def _digits(value: float) -> str:
+    """pandas turns the integers of a column into floats if one is missing, and large ones lose digits there."""
+    if abs(value) >= _EXACT_BELOW:
+        raise ValueError(f"{value!r} is a float that may have lost digits: read the column as str, or as pandas' Int64")
+    return str(int(value))
 
 
 def _tagged(suffix: str, value: object) -> str:
@@ -207,9 +215,13 @@ def _lexical_form(datatype: str, value: object) -> str:
     if source == XSD + "date" and datatype == XSD + "dateTime":
         return text + "T00:00:00"
     is_whole = is_integer_type(datatype) or datatype == XSD + "gYear"
-    if source in (XSD + "double", XSD + "decimal") and (is_whole or datatype == XSD + "decimal"):
+    if isinstance(value, float) and value.is_integer() and (is_whole or datatype == XSD + "string"):
+        text = _digits(value)
+    elif source in (XSD + "double", XSD + "decimal") and (is_whole or datatype == XSD + "decimal"):
         digits = format(Decimal(text), "f")
-        return re.sub(r"\.0*$", "", digits) if is_whole else digits
+        text = re.sub(r"\.0*$", "", digits) if is_whole else digits
+    if datatype == XSD + "gYear" and re.fullmatch(r"-?[0-9]+", text):
+        return text.zfill(5 if text[0] == "-" else 4)
     return text
 
 

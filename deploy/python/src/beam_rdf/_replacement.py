@@ -12,8 +12,8 @@ from ._errors import LimitError
 from ._quads import Batch
 from ._terms import BlankNode
 
-# The update changes stated facts of one graph, whatever the settings of the database say.
-PARAMETERS = {"union-default-graph": False, "infer": False}
+# The update changes stated facts. Under the union of graphs, Beam refuses it if a named graph keeps an old value.
+PARAMETERS = {"infer": False}
 
 # Beam's limits for one request.
 _TEXT_BYTES_MAX = 17 << 20

@@ -67,10 +67,11 @@ class Options:
 def _texts(name: str, value: object) -> list[str]:
     if isinstance(value, Iterable) and not isinstance(value, (str, bytes, Version)):
         texts = [_text(name, each) for each in value]
-        if not texts and name.endswith("-graph-uri"):
-            raise ValueError(f"the parameter `{name}` is empty, and would restrict nothing: name a graph, or leave it out")
-        return texts
-    return [_text(name, value)]
+    else:
+        texts = [_text(name, value)]
+    if not any(texts) and name.endswith("-graph-uri"):
+        raise ValueError(f"the parameter `{name}` is empty, and would restrict nothing: name a graph, or leave it out")
+    return texts
 
 
 def _text(name: str, value: object) -> str:

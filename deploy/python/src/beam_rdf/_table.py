@@ -119,6 +119,9 @@ def _of_series(name: Hashable, series: Any, noted: object) -> Column:
     def read(rows: slice) -> list[Any]:
         part = series.iloc[rows]
         values: list[Any] = part.tolist()
+        if str(series.dtype).lower() == "float32":
+            # As a double, 19.99 would be 19.989999771118164.
+            values = part.to_numpy("float32", na_value=numpy.nan).astype(str).astype(float).tolist()
         for position in numpy.flatnonzero(part.isna().to_numpy()).tolist():
             values[position] = None
         return values
@@ -171,6 +174,8 @@ def _of_array(name: Hashable, array: Any, metadata: Mapping[str, str]) -> Column
     pyarrow: Any = sys.modules["pyarrow"]
     if pyarrow.types.is_timestamp(array.type) and array.type.tz in (None, "UTC"):
         return _of_timestamps(name, array.cast(pyarrow.timestamp(array.type.unit)), "Z" if array.type.tz else "")
+    if pyarrow.types.is_float32(array.type):
+        array = array.cast("string").cast("float64")
     if pyarrow.types.is_decimal(array.type):
         return _of_decimals(name, array)
     return Column(name, len(array), lambda rows: array[rows].to_pylist(), metadata)
