@@ -27,7 +27,7 @@ podman() {
 }
 clean_up() {
     podman rm --all --force >/dev/null
-    umount --quiet "$work/store/overlay"
+    while umount --quiet --lazy "$work/store/overlay"; do :; done
     ip netns delete "$network"
 }
 ip netns add "$network"
