@@ -1,12 +1,14 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
 //! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns. The
-//! searches in strings do so, too, unless a dialect gives tags their usual case.
+//! searches in strings and joins with stored strings do so, too, unless a dialect gives tags their
+//! usual case.
 
-use crate::algebra::{Element, Expression, Operator, Pattern, Values};
+use crate::algebra::{Element, Expression, Name, Operator, Pattern, TermPattern, Values};
 use crate::tokens::{Kind, Token, tokens};
 use crate::{Child, Dialect};
-use oxrdf::vocab::xsd;
+use oxrdf::vocab::{rdf, xsd};
 use oxrdf::{Literal, Term, Variable};
+use std::cell::Cell;
 use std::collections::HashSet;
 
 /// A longer text is not searched for how it uses LANG.
@@ -74,18 +76,21 @@ fn compared_strings<'a, 't>(
 
 /// Makes the comparisons of tags in a pattern ignore case, and gives LANG the case of a dialect.
 pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
-    let mut tags = Tags { variables: HashSet::new(), has_usual_case: dialect.has_usual_case };
+    let (has_usual_case, made) = (dialect.has_usual_case, &Cell::new(0));
+    let mut tags = Tags { variables: HashSet::new(), has_usual_case, made };
     tags.collect(Child::Pattern(pattern));
     tags.rewrite(Child::Pattern(pattern));
 }
 
-struct Tags {
+struct Tags<'a> {
     /// The variables that BIND or AS gives a tag.
     variables: HashSet<Variable>,
     has_usual_case: bool,
+    /// The number of hidden variables so far.
+    made: &'a Cell<usize>,
 }
 
-impl Tags {
+impl Tags<'_> {
     fn collect(&mut self, node: Child<&Pattern, &Expression, &Variable>) {
         match node {
             Child::Pattern(pattern) => {
@@ -119,6 +124,10 @@ impl Tags {
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
             Child::Pattern(Pattern::Values(values)) => return self.respell(values),
+            Child::Pattern(pattern @ Pattern::Triples(_)) => return self.join_stored(pattern),
+            Child::Pattern(Pattern::Union(branches)) if !self.variables.is_empty() => {
+                return self.rewrite_branches(branches);
+            }
             Child::Pattern(pattern) => {
                 return pattern.children_mut(&mut |child| self.rewrite(child));
             }
@@ -127,7 +136,8 @@ impl Tags {
         };
         let function = expression.as_call().map(|(name, _)| name);
         let searches_tag = !self.has_usual_case
-            && matches!(expression.as_call(), Some((_, [text, _, ..])) if self.is_tag(text));
+            && matches!(expression.as_call(), Some((_, [text, part, ..]))
+                if self.is_tag(text) || self.is_tag(part));
         if let (true, Some("REGEX"), Expression::Call(_, operands)) =
             (searches_tag, function, &mut *expression)
         {
@@ -158,6 +168,55 @@ impl Tags {
                 self.rewrite(Child::Expression(operand))
             }
         }
+    }
+
+    /// What one branch binds to a tag may be anything in another.
+    fn rewrite_branches(&self, branches: &mut [Pattern]) {
+        let tags_of = |branch: &Pattern| {
+            let mut own = Tags { variables: HashSet::new(), ..*self };
+            own.collect(Child::Pattern(branch));
+            own.variables
+        };
+        let of_branches = Vec::from_iter(branches.iter().map(tags_of));
+        let outer = &self.variables - &of_branches.iter().flatten().cloned().collect();
+        for (branch, own) in branches.iter_mut().zip(of_branches) {
+            Tags { variables: &outer | &own, ..*self }.rewrite(Child::Pattern(branch));
+        }
+    }
+
+    /// Lets a stored string join with a tag in any case. The arguments of a property function stay.
+    fn join_stored(&self, pattern: &mut Pattern) {
+        let Pattern::Triples(triples) = pattern else { return };
+        let is_function = |predicate: &Name| {
+            matches!(predicate, Name::Iri(iri)
+                if *iri == rdf::FIRST || iri.as_str().starts_with("http://jena.apache.org/"))
+        };
+        let has_function = || triples.iter().any(|triple| is_function(&triple.predicate));
+        if self.has_usual_case || self.variables.is_empty() || has_function() {
+            return;
+        }
+
+        let mut renamed: Vec<[Variable; 2]> = Vec::new();
+        for triple in triples {
+            let TermPattern::Variable(object) = &mut triple.object else { continue };
+            if let Some([_, stored]) = renamed.iter().find(|[tag, _]| tag == object) {
+                *object = stored.clone();
+            } else if self.variables.contains(object) {
+                self.made.update(|made| made + 1);
+                let stored = Variable::new_unchecked(format!("_:tag {}", self.made.get()));
+                renamed.push([std::mem::replace(object, stored.clone()), stored]);
+            }
+        }
+        if renamed.is_empty() {
+            return;
+        }
+        let binds = renamed.into_iter().map(|[tag, stored]| {
+            let mut lowered = Expression::Variable(stored);
+            self.lower(&mut lowered);
+            Element::Bind(tag, lowered)
+        });
+        let triples = Element::Join(std::mem::take(pattern));
+        *pattern = Pattern::Sequence([triples].into_iter().chain(binds).collect());
     }
 
     /// Gives the cells of VALUES that join with a tag the case that LANG returns.

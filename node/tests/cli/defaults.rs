@@ -112,6 +112,59 @@ fn a_binding_without_its_dollar_is_refused() {
 }
 
 #[test]
+fn the_value_of_a_flag_is_not_ignored() {
+    let served = Served::start(&[]);
+    succeeds(&served.update("INSERT DATA { :a :p 'kept' }"));
+    for request in [
+        "PUT /db/default/data?dataset=shop",
+        "PUT /db/default/data?context=http://example.org/g?id=1",
+        "PUT /store?default=urn:g",
+        "POST /store?dataset=shop",
+    ] {
+        let head = format!("{request}\nContent-Type: text/turtle");
+        answers(&served.http(&head, "<urn:a> <urn:p> 'new' ."), 400, "`graph`");
+    }
+    for path in ["/store", "/db/default/data", "/repositories/default/rdf-graphs/service"] {
+        answers(&served.http(&format!("DELETE {path}?default=false"), ""), 400, "takes no value");
+    }
+    answers(&served.http("GET /api/history?writer=bob", ""), 400, "is unknown");
+    assert_eq!(served.objects(), "kept");
+}
+
+#[test]
+fn shapes_alone_replace_no_data() {
+    let served = Served::start(&[]);
+    let shapes =
+        format!("GRAPH <{SHAPES_GRAPH}> {{ [] sh:targetSubjectsOf :p ; sh:nodeKind sh:IRI }}");
+    succeeds(&served.update(&format!("INSERT DATA {{ :a :p 1 {shapes} }}")));
+    succeeds(&served.run("export all.nq"));
+    succeeds(&served.run("database copy default other"));
+    succeeds(&served.update("DROP ALL"));
+
+    fails(&served.run("export all.nq"), 1, &["--allow-empty"]);
+    fails(&served.run("database copy --replace --yes default other"), 1, &["--allow-empty"]);
+    for _ in 0..2 {
+        succeeds(&served.run(&format!("export --graph '<{SHAPES_GRAPH}>' shapes.nq")));
+    }
+}
+
+#[test]
+fn a_directory_may_have_xml_that_is_no_rdf() {
+    let served = Served::start(&[]);
+    let rdf = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
+    served.write(
+        "d/a.xml",
+        format!("<r:RDF xmlns:r='{rdf}' xmlns:u='urn:'><r:Description u:p='a'/></r:RDF>"),
+    );
+    served.write(
+        "d/catalog-v001.xml",
+        "<?xml version='1.0'?><catalog prefer='public'><uri/></catalog>",
+    );
+    succeeds(&served.run("load d"));
+    assert_eq!(served.objects(), "a");
+}
+
+#[test]
 fn a_gateway_without_tokens_serves_no_proxy() {
     let served = Served::start(&["--all-users"]);
     answers(&served.http("GET /sparql?query=ASK%7B%7D", ""), 200, "true");
@@ -212,13 +265,23 @@ fn a_tag_joins_with_values_in_any_case() {
     ));
     assert_eq!(served.objects(), "colour");
 
+    succeeds(&served.update("INSERT DATA { :a :p 'Farbe'@de . :b :keep 'en-GB' }"));
+    succeeds(&served.update(
+        "DELETE { ?s :p ?o } WHERE { ?s :p ?o BIND(LANG(?o) AS ?t) FILTER NOT EXISTS { :b :keep ?t } }",
+    ));
+    assert_eq!(served.objects(), "colour");
+    let either =
+        "SELECT ?t { { ?s :p ?o BIND(LANG(?o) AS ?t) } UNION { :b :keep ?t } } ORDER BY ?t";
+    assert_eq!(served.column(either), "en-GB en-gb");
+
     for test in [
+        "CONTAINS('en-GB,fr-FR', LANG(?o)) && STRSTARTS('en-GB-oed', LANG(?o))",
         "COALESCE(LANG(?o), '') = 'en-GB'",
         "IF(isLiteral(?o), LANG(?o), 'none') IN ('en-GB')",
         "STRSTARTS(LANG(?o), 'en-GB') && STRENDS(LANG(?o), '-GB') && CONTAINS(LANG(?o), 'G')",
         "REGEX(LANG(?o), '^en-GB$') && REGEX(LANG(?o), '^en - GB$', 'x')",
     ] {
-        let query = format!("SELECT ?o {{ ?s ?p ?o FILTER({test}) }}");
+        let query = format!("SELECT ?o {{ ?s :p ?o FILTER({test}) }}");
         assert_eq!(served.column(&query), "colour", "{test}");
     }
 }

@@ -96,6 +96,11 @@ impl Args {
     }
 }
 
+/// The shapes survive DROP ALL, so they count only if they are asked for.
+fn is_empty(graph: Option<&Term>, facts: u64, writers: &[target::Writer]) -> bool {
+    facts == 0 || graph.is_none() && !writers.iter().any(target::Writer::has_data)
+}
+
 /// Fails if an export without facts is likely a mistake, or would destroy an older one.
 fn check_may_be_empty(graph: Option<&Term>, file: &Path) -> Result<()> {
     let always_exists = |graph: &Term| matches!(graph, Term::Iri(iri) if [DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str()));
@@ -107,7 +112,7 @@ fn check_may_be_empty(graph: Option<&Term>, file: &Path) -> Result<()> {
     let has_content = file.metadata().is_ok_and(|file| file.is_file() && file.len() > 0);
     ensure!(
         !has_content,
-        "the export has no facts, and would replace {}: remove that file, {advice}",
+        "the export has no facts of data, and would replace {}: remove that file, {advice}",
         file.display()
     );
     Ok(())
@@ -206,7 +211,7 @@ pub fn run(args: Args) -> Result<()> {
                 return Err(anyhow::Error::new(error).context(what));
             }
             let (writers, facts) = exported.map_err(explain)?;
-            if facts == 0 && !args.allow_empty {
+            if is_empty(graph.as_ref(), facts, &writers) && !args.allow_empty {
                 check_may_be_empty(graph.as_ref(), &args.file)?;
             }
             let finished = env.blocking(move || target.finish(writers)).await;
@@ -322,7 +327,7 @@ async fn export_stopped(
             !interruption.load(Ordering::Relaxed)
         };
         let facts = views.export(at, pattern_of(graph.as_ref()), &mut writers[0], goes_on)?;
-        if facts == 0 && !allows_empty {
+        if is_empty(graph.as_ref(), facts, &writers) && !allows_empty {
             check_may_be_empty(graph.as_ref(), &file)?;
         }
         target.finish(writers).map_err(StoppedError::Write)?;

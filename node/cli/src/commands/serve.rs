@@ -124,7 +124,7 @@ pub fn run(args: Args) -> Result<()> {
         if let Some((file, _)) = changed.first()
             && !args.keep_data
         {
-            return Err(refusal_of_changed(file, &folder));
+            return Err(args.refusal_of_changed(file, &folder));
         }
         state.note_start(tokens, changed.into_iter().map(|(_, source)| source))?;
         args.check_port()?;
@@ -182,18 +182,22 @@ impl Args {
         }
         Ok(found)
     }
-}
 
-/// To load the file again would bring back deleted facts, and to go on would serve its old content.
-fn refusal_of_changed(file: &Path, folder: &Folder) -> anyhow::Error {
-    anyhow!(
-        "{word} has changed, appeared or got another --graph since the files were loaded, so the \
-         database lacks its content. To load everything again and lose all other changes, delete \
-         {}. Otherwise start with --keep-data, and run `beam load --replace {word}` or `beam load \
-         {word}` if you want its facts",
-        folder.data.display(),
-        word = shell_word(file),
-    )
+    /// To load the file again would bring back deleted facts, and to go on would serve its old
+    /// content.
+    fn refusal_of_changed(&self, file: &Path, folder: &Folder) -> anyhow::Error {
+        let graph = self.read.graph.iter().flat_map(|graph| ["--graph", graph]).map(Path::new);
+        let words = graph.chain(self.files.iter().map(PathBuf::as_path)).map(shell_word);
+        anyhow!(
+            "{} has changed, appeared or got another --graph since `beam serve` has loaded the \
+             files. To load everything again and lose all other changes, delete {}. To keep the \
+             database as it is, start with --keep-data. You can then make the graph exactly what \
+             the files say, which deletes its other facts: beam load --replace {}",
+            shell_word(file),
+            folder.data.display(),
+            Vec::from_iter(words).join(" "),
+        )
+    }
 }
 
 /// Whether `beam serve` has run the single node of a topology with this data.

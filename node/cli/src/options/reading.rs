@@ -47,7 +47,7 @@ pub struct ReadArgs {
     odd_terms: OddTermsArg,
     #[command(flatten)]
     literals: LiteralsArg,
-    /// Where the labels of blank nodes come from; by default from the content of each file, so that
+    /// Where the labels of blank nodes come from; by default from the bytes of each file, so that
     /// a repeated load adds nothing
     #[arg(long, value_enum, value_name = "LABELS")]
     blank_nodes: Option<BlankNodes>,

@@ -110,7 +110,7 @@ pub fn refusal_choices(url: &str, kind: RefusalKind) -> String {
         RefusalKind::Fenced => format!(
             "save the writes that only this cluster has (docs/recover/restore.md): beam backup \
              diverged {url} --into DIR\nif the successor is a mistake: beam backup {url} \
-             --take-over\nif this cluster is to go on as a separate database, {leave}"
+             --take-over\nif this cluster is to go on as a separate database, {leave} --lift-fence"
         ),
     }
 }

@@ -108,6 +108,18 @@ impl Parameters {
         }
     }
 
+    /// As [`Parameters::one`], for a parameter that chooses a graph by being there. Any value but
+    /// `true` was meant to choose something else.
+    pub fn flag(&self, name: &'static str) -> Result<Option<&str>, Problem> {
+        match self.one(name)? {
+            Some(value) if !matches!(value, "" | "true") => Err(Problem::invalid(format!(
+                "`{name}` takes no value, but has {value:.100?}: a graph is named by `graph`, and \
+                 the URLs of a database begin with /db/NAME"
+            ))),
+            flag => Ok(flag),
+        }
+    }
+
     /// The value of a parameter that must be given exactly once.
     pub fn required(&self, name: &'static str) -> Result<&str, Problem> {
         self.one(name)?

@@ -172,6 +172,12 @@ impl<'e> Upload<'e> {
             .filter(|media_type| media_type.essence_str() == "multipart/form-data");
         let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
             Some(boundary) => Content::Multipart(boundary.to_string()),
+            None if !choices.contexts.is_empty() => {
+                return Err(Problem::invalid(
+                    "`context` names a file of a form, and the body is no form. A graph is named \
+                     by `graph`",
+                ));
+            }
             None => Content::Document(Syntax::of_body(media_type.as_ref(), &choices)?, None),
         };
         let (limit, allowance) = limits(exchange);

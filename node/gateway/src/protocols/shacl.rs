@@ -29,7 +29,7 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
     let graph = match exchange
         .parameters
         .one("graph")?
-        .or(exchange.parameters.one("default")?.and(Some(DEFAULT_GRAPH)))
+        .or(exchange.parameters.flag("default")?.and(Some(DEFAULT_GRAPH)))
     {
         None => None,
         Some("union" | UNION_GRAPH) => Some(UNION_GRAPH),

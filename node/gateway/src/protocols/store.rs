@@ -150,8 +150,8 @@ fn no_graph() -> Problem {
 fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     let path = exchange.path();
     let direct = (!matches!(path, "/store" | "/store/")).then(|| exchange.url(&path[1..]));
-    let parameter = |name| exchange.parameters.one(name);
-    let iri = match (direct, parameter("graph")?, parameter("default")?, parameter("dataset")?) {
+    let (graph, flag) = (exchange.parameters.one("graph")?, |name| exchange.parameters.flag(name));
+    let iri = match (direct, graph, flag("default")?, flag("dataset")?) {
         (None, None, None, None) => return Ok(Resource::Store),
         (None, None, None, Some(_)) => return Ok(Resource::Dataset),
         (None, None, Some(_), None) | (None, Some(DEFAULT_GRAPH), None, None) => {
@@ -171,7 +171,8 @@ fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
 }
 
 fn fuseki_target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
-    match (exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
+    exchange.parameters.flag("dataset")?;
+    match (exchange.parameters.one("graph")?, exchange.parameters.flag("default")?) {
         (None, None) => Ok(Resource::Dataset),
         (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Resource::Graph(None)),
         (Some("union" | UNION_GRAPH), None) => Ok(Resource::Union),

@@ -84,6 +84,7 @@ const RESTRICTING: &[Names] = &[
     ],
     &["default-graph-uri", "named-graph-uri", "using-graph-uri", "using-named-graph-uri"],
     &["subj", "pred", "obj", "context", "limit", "offset"],
+    &["predicate", "object", "writer"],
     VERSION,
     GRAPH,
     SUBSET,

@@ -15,6 +15,7 @@ use anyhow::{Result, ensure};
 use beam_backup::bucket::Bucket;
 use beam_client::{Client, Copied, CopyOptions, DatabaseName, SETTINGS_GRAPH, Term, Version, When};
 use beam_load::plural::count;
+use beam_wire::settings::SHAPES_GRAPH;
 use futures::future::FutureExt;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -152,8 +153,9 @@ async fn write(
     let may_commit = Cell::new(!replaces || args.allow_empty);
     let facts = facts.inspect_ok(|(_, graph)| {
         bar.inc(1);
-        let is_setting = matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
-        may_commit.set(may_commit.get() || !is_setting);
+        let is_data =
+            !matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH || iri == SHAPES_GRAPH);
+        may_commit.set(may_commit.get() || is_data);
     });
     let emptiness = stream::once(async { may_commit.get() }).filter_map(async |may_commit| {
         let why = "the source has no facts, and would empty the target: add --allow-empty";

@@ -4,6 +4,7 @@ use beam_backup::export::FactWriter;
 use beam_backup::export::output::Output;
 use beam_backup::export::parquet::{ParquetDirectory, ParquetWriter};
 use beam_rdf::quads::{QuadFormat, Quads, QuadsError};
+use beam_wire::settings::RESERVED;
 use beam_wire::{Fact, Term, TermId, Version};
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
@@ -68,7 +69,23 @@ pub enum ExportOutput {
     Parquet(ParquetDirectory),
 }
 
-pub enum Writer {
+pub struct Writer {
+    sink: Sink,
+    /// The writer has had a fact outside of the graph of the shapes.
+    has_data: bool,
+}
+
+impl Writer {
+    fn of(sink: Sink) -> Writer {
+        Writer { sink, has_data: false }
+    }
+
+    pub fn has_data(&self) -> bool {
+        self.has_data
+    }
+}
+
+enum Sink {
     Rdf(Box<Quads<Output>>),
     Parquet(Box<ParquetWriter>),
 }
@@ -100,10 +117,12 @@ impl ExportOutput {
     ) -> Vec<Writer> {
         match self {
             ExportOutput::Rdf(quads) => Vec::from_iter(
-                quads.take().map(|quads| Writer::Rdf(quads.with_prefixes(prefixes).into())),
+                quads
+                    .take()
+                    .map(|quads| Writer::of(Sink::Rdf(quads.with_prefixes(prefixes).into()))),
             ),
             ExportOutput::Parquet(directory) => (0..cores.min(PARQUET_WRITERS_MAX))
-                .map(|_| Writer::Parquet(directory.writer(at).into()))
+                .map(|_| Writer::of(Sink::Parquet(directory.writer(at).into())))
                 .collect(),
         }
     }
@@ -112,9 +131,9 @@ impl ExportOutput {
     pub fn finish(self, writers: Vec<Writer>) -> Result<(), QuadsError> {
         let mut of_directory = Vec::new();
         for writer in writers {
-            match writer {
-                Writer::Rdf(quads) => quads.finish()?.finish()?,
-                Writer::Parquet(writer) => of_directory.push(*writer),
+            match writer.sink {
+                Sink::Rdf(quads) => quads.finish()?.finish()?,
+                Sink::Parquet(writer) => of_directory.push(*writer),
             }
         }
         match self {
@@ -130,9 +149,10 @@ impl FactWriter for Writer {
         facts: Vec<Fact>,
         terms: &HashMap<TermId, Term, impl BuildHasher>,
     ) -> Result<(), QuadsError> {
-        match self {
-            Writer::Rdf(quads) => quads.write_facts(facts, terms),
-            Writer::Parquet(writer) => writer.write_facts(facts, terms),
+        self.has_data = self.has_data || facts.iter().any(|fact| fact.graph != RESERVED.shapes);
+        match &mut self.sink {
+            Sink::Rdf(quads) => quads.write_facts(facts, terms),
+            Sink::Parquet(writer) => writer.write_facts(facts, terms),
         }
     }
 }

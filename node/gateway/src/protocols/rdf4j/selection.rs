@@ -72,7 +72,7 @@ impl Selection {
         let iri = match (
             is_service,
             exchange.parameters.one("graph")?,
-            exchange.parameters.one("default")?,
+            exchange.parameters.flag("default")?,
         ) {
             (true, Some(iri), None) => iri.to_owned(),
             (true, None, Some(_)) => DEFAULT_GRAPH.to_owned(),
