@@ -55,6 +55,8 @@ fn with_published_shapes() -> Vec<Input> {
             beam_rdf::read::open(&directory.join(format!("{name}.ttl.zst")), None, number).unwrap();
         shapes.extend(file.map(|quad| to_quad(&quad.unwrap()).unwrap()));
     }
+    // Jena ignores this unknown term, and Beam refuses it.
+    shapes.retain(|quad| quad.predicate.as_str().strip_prefix(SH) != Some("shape"));
     let [classes, properties] = ["targetClass", "path"].map(|name| {
         let own =
             shapes.iter().filter(|quad| quad.predicate.as_str().strip_prefix(SH) == Some(name));
