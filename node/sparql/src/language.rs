@@ -1,7 +1,7 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
 //! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns. The
-//! searches in strings and joins with stored strings do so, too, unless a dialect gives tags their
-//! usual case.
+//! searches in strings, and the stored strings that EXISTS looks for, do so, too, unless a dialect
+//! gives tags their usual case.
 
 use crate::algebra::{Element, Expression, Name, Operator, Pattern, TermPattern, Values};
 use crate::tokens::{Kind, Token, tokens};
@@ -77,7 +77,7 @@ fn compared_strings<'a, 't>(
 /// Makes the comparisons of tags in a pattern ignore case, and gives LANG the case of a dialect.
 pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
     let (has_usual_case, made) = (dialect.has_usual_case, &Cell::new(0));
-    let mut tags = Tags { variables: HashSet::new(), has_usual_case, made };
+    let mut tags = Tags { variables: HashSet::new(), has_usual_case, is_in_exists: false, made };
     tags.collect(Child::Pattern(pattern));
     tags.rewrite(Child::Pattern(pattern));
 }
@@ -86,6 +86,8 @@ struct Tags<'a> {
     /// The variables that BIND or AS gives a tag.
     variables: HashSet<Variable>,
     has_usual_case: bool,
+    /// No value of the pattern is returned, so a stored string may get another case.
+    is_in_exists: bool,
     /// The number of hidden variables so far.
     made: &'a Cell<usize>,
 }
@@ -124,7 +126,13 @@ impl Tags<'_> {
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
             Child::Pattern(Pattern::Values(values)) => return self.respell(values),
-            Child::Pattern(pattern @ Pattern::Triples(_)) => return self.join_stored(pattern),
+            Child::Pattern(pattern @ Pattern::Triples(_)) if self.is_in_exists => {
+                return self.join_stored(pattern);
+            }
+            Child::Expression(Expression::Exists(pattern)) if !self.is_in_exists => {
+                let inner = Tags { variables: self.variables.clone(), is_in_exists: true, ..*self };
+                return inner.rewrite(Child::Pattern(pattern));
+            }
             Child::Pattern(Pattern::Union(branches)) if !self.variables.is_empty() => {
                 return self.rewrite_branches(branches);
             }

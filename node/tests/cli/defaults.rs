@@ -273,6 +273,8 @@ fn a_tag_joins_with_values_in_any_case() {
     let either =
         "SELECT ?t { { ?s :p ?o BIND(LANG(?o) AS ?t) } UNION { :b :keep ?t } } ORDER BY ?t";
     assert_eq!(served.column(either), "en-GB en-gb");
+    let stored = "SELECT ?t { :b :keep ?t OPTIONAL { ?s :p ?o BIND(LANG(?o) AS ?t) } }";
+    assert_eq!(served.column(stored), "en-GB");
 
     for test in [
         "CONTAINS('en-GB,fr-FR', LANG(?o)) && STRSTARTS('en-GB-oed', LANG(?o))",
