@@ -1,7 +1,7 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
 //! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns. The
-//! searches in strings, and the stored strings that EXISTS looks for, do so, too, unless a dialect
-//! gives tags their usual case.
+//! searches in strings, and the stored strings that EXISTS and MINUS look for, do so, too, unless a
+//! dialect gives tags their usual case.
 
 use crate::algebra::{Element, Expression, Name, Operator, Pattern, TermPattern, Values};
 use crate::tokens::{Kind, Token, tokens};
@@ -77,7 +77,7 @@ fn compared_strings<'a, 't>(
 /// Makes the comparisons of tags in a pattern ignore case, and gives LANG the case of a dialect.
 pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
     let (has_usual_case, made) = (dialect.has_usual_case, &Cell::new(0));
-    let mut tags = Tags { variables: HashSet::new(), has_usual_case, is_in_exists: false, made };
+    let mut tags = Tags { variables: HashSet::new(), has_usual_case, is_only_tested: false, made };
     tags.collect(Child::Pattern(pattern));
     tags.rewrite(Child::Pattern(pattern));
 }
@@ -87,7 +87,7 @@ struct Tags<'a> {
     variables: HashSet<Variable>,
     has_usual_case: bool,
     /// No value of the pattern is returned, so a stored string may get another case.
-    is_in_exists: bool,
+    is_only_tested: bool,
     /// The number of hidden variables so far.
     made: &'a Cell<usize>,
 }
@@ -126,12 +126,17 @@ impl Tags<'_> {
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
             Child::Pattern(Pattern::Values(values)) => return self.respell(values),
-            Child::Pattern(pattern @ Pattern::Triples(_)) if self.is_in_exists => {
+            Child::Pattern(pattern @ Pattern::Triples(_)) if self.is_only_tested => {
                 return self.join_stored(pattern);
             }
-            Child::Expression(Expression::Exists(pattern)) if !self.is_in_exists => {
-                let inner = Tags { variables: self.variables.clone(), is_in_exists: true, ..*self };
-                return inner.rewrite(Child::Pattern(pattern));
+            Child::Expression(Expression::Exists(pattern)) if !self.is_only_tested => {
+                return self.rewrite_tested(pattern);
+            }
+            Child::Pattern(Pattern::Sequence(elements)) if !self.variables.is_empty() => {
+                return elements.iter_mut().for_each(|element| match element {
+                    Element::Minus(pattern) => self.rewrite_tested(pattern),
+                    other => other.children_mut(&mut |child| self.rewrite(child)),
+                });
             }
             Child::Pattern(Pattern::Union(branches)) if !self.variables.is_empty() => {
                 return self.rewrite_branches(branches);
@@ -176,6 +181,11 @@ impl Tags<'_> {
                 self.rewrite(Child::Expression(operand))
             }
         }
+    }
+
+    fn rewrite_tested(&self, pattern: &mut Pattern) {
+        let inner = Tags { variables: self.variables.clone(), is_only_tested: true, ..*self };
+        inner.rewrite(Child::Pattern(pattern));
     }
 
     /// What one branch binds to a tag may be anything in another.

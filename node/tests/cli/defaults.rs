@@ -273,6 +273,8 @@ fn a_tag_joins_with_values_in_any_case() {
     let either =
         "SELECT ?t { { ?s :p ?o BIND(LANG(?o) AS ?t) } UNION { :b :keep ?t } } ORDER BY ?t";
     assert_eq!(served.column(either), "en-GB en-gb");
+    let others = "SELECT ?o { ?s :p ?o BIND(LANG(?o) AS ?t) MINUS { :b :keep ?t } }";
+    assert_eq!(served.column(others), "");
     let stored = "SELECT ?t { :b :keep ?t OPTIONAL { ?s :p ?o BIND(LANG(?o) AS ?t) } }";
     assert_eq!(served.column(stored), "en-GB");
 
