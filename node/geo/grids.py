@@ -31,6 +31,9 @@ CODES = [
 # The points of each area that are compared, along each axis.
 SAMPLES = 12
 
+# How far a length in the plane may be from that on the earth. The sphere, which measures all other places, is as far off.
+SCALE_ERROR_MAX = 0.0045
+
 # Where the countries of a grid have different shifts, the area that decides.
 DECIDING_AREAS = {5514: (12.5, 49.0, 16.5, 50.8)}
 
@@ -70,18 +73,55 @@ def definitions(system: Any) -> list[str]:
     return found or [f"{plain} +towgs84=0,0,0"]
 
 
+def is_true(projection: Any, box: list[float]) -> bool:
+    """Whether lengths are nearly true at the corners of a box, in the middle of its sides, and at its centre."""
+    west, south, east, north = box
+    for x in (west, (west + east) / 2, east):
+        for y in (south, (south + north) / 2, north):
+            factors = projection.get_factors(*projection(x, y, inverse=True))
+            if not all(abs(scale - 1) <= SCALE_ERROR_MAX for scale in (factors.tissot_semimajor, factors.tissot_semiminor)):
+                return False
+    return True
+
+
+def true_plane(definition: str, area: tuple[float, ...]) -> str:
+    """A box in which a grid may be measured in its plane. It grows from the centre of the area, and at first has its shape."""
+    if definition.startswith(("+proj=longlat", "+proj=merc")):
+        return ""
+    projection = pyproj.Proj(definition.replace(" +pm=paris", ""))
+    west, south, east, north = area
+    width = (east - west) % 360.001
+    latitude = (south + north) / 2
+    x, y = projection(west + width / 2, latitude)
+    across, along = 500 * width * math.cos(math.radians(latitude)), 500 * (north - south)
+    box = [x - across, y - along, x + across, y + along]
+    if not is_true(projection, box):
+        return ""
+
+    growing = {0: -1, 1: -1, 2: 1, 3: 1}
+    while growing:
+        for side, sign in list(growing.items()):
+            wider = box.copy()
+            wider[side] += sign * 0.005 * (box[side % 2 + 2] - box[side % 2])
+            if abs(wider[side] - (x, y)[side % 2]) < 1e7 and is_true(projection, wider):
+                box = wider
+            else:
+                del growing[side]
+    return " ".join(str(round(side)) for side in box)
+
+
 def line(code: int) -> str:
     system = pyproj.CRS.from_epsg(code)
     first_axis = "north" if system.axis_info[0].name in ("Northing", "Geodetic latitude") else "east"
     area = " ".join(f"{side:g}" for side in system.area_of_use.bounds)
     best = min(definitions(system), key=lambda definition: median_error(definition, system))
-    return f"{code}|{system.name}|{first_axis}|{area}|{best}"
+    return f"{code}|{system.name}|{first_axis}|{area}|{true_plane(best, system.area_of_use.bounds)}|{best}"
 
 
 if __name__ == "__main__":
     warnings.simplefilter("ignore")
     version = pyproj.database.get_database_metadata("EPSG.VERSION")
     print(f"# Written by grids.py. The parameters are from the EPSG Geodetic Parameter Dataset {version}, which IOGP owns.")
-    print("# code|name|first axis|area of use: west south east north|PROJ string")
+    print("# code|name|first axis|area of use: west south east north|box with true lengths, in the same order|PROJ string")
     for code in sorted(CODES):
         print(line(code))

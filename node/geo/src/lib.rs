@@ -6,9 +6,8 @@
 //! of [`Geometry`]. A [`BoxTree`] of [`Bounds`] proposes the geometries near a window.
 //!
 //! Relations are planar and exact. Metres are on a sphere, or in the plane of a national grid.
-//! Every machine computes the same bits, because all functions beyond arithmetic come from `libm`,
-//! and projections are rounded. No input may panic, or take time or memory that its [`Budget`] has
-//! not granted.
+//! Every machine computes the same bits, because all functions beyond arithmetic come from `libm`.
+//! No input may panic, or take time or memory that its [`Budget`] has not granted.
 //!
 //! The crate knows nothing of RDF terms or queries. It leaves out KML, curves, and transformations
 //! that need files of corrections. Z and M are read and written, and ignored otherwise.

@@ -24,7 +24,7 @@ mod tests;
 
 pub use collection::{Collection, Needed};
 
-use crate::sphere::EARTH_RADIUS;
+use crate::sphere::{EARTH_RADIUS, in_one_turn};
 use crate::{Budget, Error, Geometry, Result};
 use buffer::Surface;
 use geo_types::{
@@ -33,6 +33,7 @@ use geo_types::{
 use meter::Meter;
 use overlay::Operation;
 use parts::{Parts, Pieces};
+use std::borrow::Cow;
 
 /// The largest coordinate or radius. Products of three coordinates must be finite.
 const COORDINATE_MAX: f64 = 1e100;
@@ -57,6 +58,30 @@ impl Geometry {
         self.construct(budget, |parts, meter| {
             Ok(overlay::dissolve(parts, meter)?.into_shape(self.dimension()))
         })
+    }
+
+    /// A geometry whose polygons are valid, and cover what relations take this one's to cover.
+    pub(crate) fn covered(&self, budget: &dyn Budget) -> Result<Cow<'_, Self>> {
+        self.check_magnitude()?;
+        let areas = Parts { rings: Parts::of(self.shape()).rings, ..Parts::default() };
+        Meter::run(budget, |meter| {
+            meter.spend(10 * self.points())?;
+            Ok(match &areas.rings[..] {
+                [] => Cow::Borrowed(self),
+                [ring] if simple::is_simple_ring(ring.points, meter)? => Cow::Borrowed(self),
+                _ => Cow::Owned(
+                    self.with_shape(overlay::dissolve(&areas, meter)?.into_shape(Some(2))),
+                ),
+            })
+        })
+    }
+
+    /// The part of this geometry in a box of the plane.
+    pub(crate) fn clipped(&self, window: Rect, budget: &dyn Budget) -> Result<Self> {
+        self.check_magnitude()?;
+        let operands = [self, &self.with_shape(box_shape(window))];
+        let clip = |meter: &mut Meter| overlay::combine(Operation::Intersection, operands, meter);
+        Ok(self.with_shape(Meter::run(budget, clip)?.into_shape(None)))
     }
 
     /// The points that only this geometry has, with their boundary.
@@ -151,6 +176,8 @@ impl Geometry {
 
     fn combine(&self, operation: Operation, other: &Self, budget: &dyn Budget) -> Result<Self> {
         let operands = self.in_one_system(other, budget)?;
+        let aligned = in_one_turn(operands, budget)?;
+        let operands = aligned.as_deref().map_or(operands, |[a, b]| [a, b]);
         operands.into_iter().try_for_each(Self::check_magnitude)?;
 
         let pieces = Meter::run(budget, |meter| overlay::combine(operation, operands, meter))?;

@@ -18,8 +18,20 @@ pub(super) fn is_simple(shape: &Shape, meter: &mut Meter) -> Result<bool> {
             Ok(parts.vertices(meter)?.len() == parts.points.len())
         }
         Shape::LineString(_) | Shape::MultiLineString(_) => are_simple(&parts.lines, meter),
-        _ => parts.paths().try_fold(true, |so_far, ring| Ok(so_far && are_simple(&[ring], meter)?)),
+        _ => {
+            parts.paths().try_fold(true, |so_far, ring| Ok(so_far && is_simple_ring(ring, meter)?))
+        }
     }
+}
+
+/// Many rings are the boxes of buildings and cells. Their diagonals cross, so they need no tree.
+pub(super) fn is_simple_ring(ring: &[Coord], meter: &mut Meter) -> Result<bool> {
+    if let [a, b, c, d, _] = *ring
+        && cross([a, c].map(clean), [b, d].map(clean))
+    {
+        return Ok(true);
+    }
+    are_simple(&[ring], meter)
 }
 
 /// An edge of a line that has a length.

@@ -36,7 +36,7 @@ pub struct Geometry {
     size: Size,
     edges: OnceLock<Box<Edges>>,
     pub(crate) outline: LazyOutline,
-    /// The same geometry in longitudes and latitudes, if it is in a grid.
+    /// The same geometry in longitudes from -180 to 180, unless it is written so.
     pub(crate) degrees: OnceLock<Box<Geometry>>,
 }
 
@@ -128,7 +128,7 @@ impl Geometry {
     /// The memory of the geometry, with the index of edges and the copy in degrees that it may
     /// still build.
     pub fn bytes(&self) -> usize {
-        let copies = if self.system.grid().is_some() { 2 } else { 1 };
+        let copies = if self.system.is_grid() || self.is_beyond_antimeridian() { 2 } else { 1 };
         copies * self.bytes_of_one_copy()
     }
 

@@ -1,13 +1,15 @@
 //! Distances, lengths, areas and buffers in metres, in any system.
 //!
-//! A geometry of a national grid is measured in the plane of that grid, as its publisher does. All
-//! others are measured on the [sphere](crate::sphere), and so is the distance between geometries of
-//! two systems.
+//! A geometry of a national grid is measured in the plane of that grid, as its publisher does,
+//! where that plane is true to scale. All others are measured on the [sphere](crate::sphere), and
+//! so is the distance between geometries of two systems.
 
 pub(crate) mod plane;
 
 use crate::sphere::parts::{Part, try_each_part};
 use crate::{Budget, Error, Geometry, Result};
+use geo_types::Coord;
+use std::borrow::Cow;
 
 impl Geometry {
     /// The least distance to another geometry, in metres. It is 0 if the two intersect.
@@ -18,9 +20,11 @@ impl Geometry {
         if self.is_empty() || other.is_empty() {
             return Err(Error::Undefined);
         }
-        match self.metres_per_unit().filter(|_| self.system() == other.system()) {
-            Some(metres) => finite(plane::distance(self, other, budget)? * metres),
-            None => self.on_sphere(budget)?.distance_on_sphere(other.on_sphere(budget)?, budget),
+        match self.metres_per_unit().and(other.metres_per_unit()) {
+            Some(metres) if self.system() == other.system() => {
+                finite(plane::distance(self, other, budget)? * metres)
+            }
+            _ => self.on_sphere(budget)?.distance_on_sphere(other.on_sphere(budget)?, budget),
         }
     }
 
@@ -37,18 +41,19 @@ impl Geometry {
         finite(lengths.rings.unwrap_or(lengths.lines))
     }
 
-    /// The sum of the areas of all polygons without their holes, in square metres.
+    /// The area that the polygons cover, in square metres.
     pub fn area(&self, budget: &dyn Budget) -> Result<f64> {
-        match self.metres_per_unit() {
-            Some(metres) => finite(plane::area(self, budget)? * metres * metres),
-            None => self.on_sphere(budget)?.area_on_sphere(budget),
+        let grid = self.system().grid().zip(self.extent());
+        match grid.and_then(|(grid, extent)| grid.metres_per_unit_of_area(extent)) {
+            Some(metres) => finite(plane::area(&*self.covered(budget)?, budget)? * metres * metres),
+            None => self.on_sphere(budget)?.covered(budget)?.area_on_sphere(budget),
         }
     }
 
     /// Like [`Geometry::buffer`], but in metres. On the sphere, the result is cut at the
     /// antimeridian, and has an edge along latitude 90 or -90 if it contains a pole.
     pub fn metric_buffer(&self, metres: f64, budget: &dyn Budget) -> Result<Geometry> {
-        match self.metres_per_unit() {
+        match self.metres_per_unit_within(metres.max(0.0)) {
             Some(unit) => self.buffer(metres / unit, budget),
             None => self
                 .in_own_system(self.on_sphere(budget)?.buffer_on_sphere(metres, budget)?, budget),
@@ -69,9 +74,12 @@ impl Geometry {
 
     fn lengths(&self, budget: &dyn Budget) -> Result<Lengths> {
         match self.metres_per_unit() {
-            Some(metres) => Lengths::of(self, |path| Ok(plane::length(path, budget)? * metres)),
+            Some(metres) => {
+                Lengths::of(self, budget, |path| Ok(plane::length(path, budget)? * metres))
+            }
             None => {
-                Lengths::of(self.on_sphere(budget)?, |path| crate::sphere::length(path, budget))
+                let on_sphere = self.on_sphere(budget)?;
+                Lengths::of(on_sphere, budget, |path| crate::sphere::length(path, budget))
             }
         }
     }
@@ -86,7 +94,13 @@ impl Geometry {
     /// Returns the metres per unit, or none unless the geometry is measured in its plane.
     #[inline]
     pub(crate) fn metres_per_unit(&self) -> Option<f64> {
-        self.system().grid()?.metres_per_unit()
+        self.metres_per_unit_within(0.0)
+    }
+
+    /// The same for all places up to so many metres from the geometry.
+    #[inline]
+    fn metres_per_unit_within(&self, metres: f64) -> Option<f64> {
+        self.system().grid()?.metres_per_unit(self.extent()?, metres)
     }
 
     /// The geometry in longitudes that span at most four turns, and in latitudes from -90 to 90.
@@ -109,21 +123,34 @@ struct Lengths {
 }
 
 impl Lengths {
+    /// Several polygons have the rings of their union.
     fn of(
         geometry: &Geometry,
-        length: impl Fn(&[geo_types::Coord]) -> Result<f64>,
+        budget: &dyn Budget,
+        length: impl Fn(&[Coord]) -> Result<f64>,
     ) -> Result<Lengths> {
-        let mut lengths = Lengths { lines: 0.0, rings: None };
-        try_each_part(geometry.shape(), &mut |part| {
-            for path in part.paths() {
-                let is_ring = matches!(part, Part::Polygon(_));
-                let sum =
-                    if is_ring { lengths.rings.get_or_insert(0.0) } else { &mut lengths.lines };
-                *sum += length(path)?;
+        let (mut lines, mut polygons) = (0.0, 0);
+        try_each_part::<Error>(geometry.shape(), &mut |part| {
+            match part {
+                Part::Path(path) => lines += length(path)?,
+                Part::Polygon(_) => polygons += 1,
             }
             Ok(())
         })?;
-        Ok(lengths)
+        let covered = match polygons {
+            0 => return Ok(Lengths { lines, rings: None }),
+            1 => Cow::Borrowed(geometry),
+            _ => geometry.covered(budget)?,
+        };
+
+        let mut rings = 0.0;
+        try_each_part(covered.shape(), &mut |part| match part {
+            Part::Polygon(_) => {
+                part.paths().try_for_each(|ring| length(ring).map(|own| rings += own))
+            }
+            Part::Path(_) => Ok(()),
+        })?;
+        Ok(Lengths { lines, rings: Some(rings) })
     }
 }
 

@@ -25,16 +25,16 @@ const UNSUPPORTED_TYPES: [&str; 7] = [
 
 /// Whether a text that begins with a type which Beam does not read has only the tokens of WKT.
 fn is_plausible(text: &str) -> bool {
-    let text = text.split(';').next().unwrap_or_default().to_ascii_uppercase();
+    let text = text.split(';').next().unwrap_or_default().trim_end();
+    let is_empty = |token: &str| token.eq_ignore_ascii_case("EMPTY");
     let is_word = |token: &str| {
-        let names = Kind::ALL.map(|kind| kind.name().to_ascii_uppercase());
-        let mut names = names.iter().map(String::as_str).chain(UNSUPPORTED_TYPES).chain([""]);
+        let mut names = Kind::ALL.map(Kind::name).into_iter().chain(UNSUPPORTED_TYPES).chain([""]);
         names.any(|name| Axes::after(name, token).is_some())
     };
     let mut tokens = text.split(|sign: char| sign.is_whitespace() || "(,)".contains(sign));
-    let is_whole = text.trim_end().ends_with(')') || text.trim_end().ends_with("EMPTY");
+    let is_whole = text.ends_with(')') || tokens.clone().next_back().is_some_and(is_empty);
     is_whole
-        && tokens.all(|token| token.parse::<f64>().is_ok() || token == "EMPTY" || is_word(token))
+        && tokens.all(|token| token.parse::<f64>().is_ok() || is_empty(token) || is_word(token))
 }
 
 /// Reads `POINT(13.4 52.5)`, as most stored geometries are written. Any other text is left to

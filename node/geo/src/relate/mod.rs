@@ -65,7 +65,26 @@ fn metered<T>(
     budget: &dyn Budget,
     decide: impl FnOnce(&Geometry, &Geometry, &mut Meter<'_>) -> Result<T>,
 ) -> Result<T> {
-    let [a, b] = a.in_one_system(b, budget)?;
+    let both = a.in_one_system(b, budget)?;
+    let aligned = crate::sphere::in_one_turn(both, budget)?;
+    as_written(aligned.as_deref().map_or(both, |[a, b]| [a, b]), budget, decide)
+}
+
+/// Whether two geometries have a point of the plane in common, whatever its longitude means.
+pub(crate) fn intersect_as_written(
+    a: &Geometry,
+    b: &Geometry,
+    budget: &dyn Budget,
+) -> Result<bool> {
+    as_written([a, b], budget, |a, b, meter| Relation::SfIntersects.is_met(a, b, meter))
+}
+
+#[inline]
+fn as_written<T>(
+    [a, b]: [&Geometry; 2],
+    budget: &dyn Budget,
+    decide: impl FnOnce(&Geometry, &Geometry, &mut Meter<'_>) -> Result<T>,
+) -> Result<T> {
     let mut meter = Meter::new(budget);
     let answer = decide(a, b, &mut meter)?;
     meter.report()?;

@@ -27,6 +27,8 @@ use crate::{Budget, Geometry, Result};
 use area::ring_area;
 use geo_types::Coord;
 use outline::Outline;
+pub(crate) use turns::in_one_turn;
+
 use parts::{Part, try_each_part};
 use std::sync::{Arc, OnceLock};
 

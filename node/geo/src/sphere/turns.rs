@@ -2,8 +2,10 @@
 //! sphere.
 
 use super::parts::{Part, each_part};
-use crate::{Budget, Error, Geometry, Relation, Result};
+use crate::relate::intersect_as_written;
+use crate::{Budget, Error, Geometry, Result};
 use geo_types::{Coord, Geometry as Shape, LineString, Point, Polygon, Rect};
+use std::borrow::Cow;
 
 /// The turns around the axis that a geometry may span, if it is measured. The work for a distance
 /// or a length grows with them.
@@ -17,6 +19,30 @@ impl Geometry {
     #[inline]
     pub(crate) fn has_few_turns(&self) -> bool {
         self.extent().is_none_or(|extent| extent.width() <= f64::from(360 * TURNS_MAX))
+    }
+
+    /// Whether the geometry is a place on the earth that is written with a longitude beyond 180°.
+    #[inline]
+    pub(crate) fn is_beyond_antimeridian(&self) -> bool {
+        let is_beyond = |extent: Rect| extent.min().x < -180.0 || extent.max().x > 180.0;
+        self.extent().is_some_and(is_beyond) && self.is_on_sphere() && self.has_few_turns()
+    }
+
+    /// The same places with longitudes from -180 to 180. The first call cuts the geometry.
+    fn within_one_turn(&self, budget: &dyn Budget) -> Result<&Geometry> {
+        let (Some(extent), true) = (self.extent(), self.is_beyond_antimeridian()) else {
+            return Ok(self);
+        };
+        if let Some(known) = self.degrees.get() {
+            return Ok(known);
+        }
+        let mut pieces = Vec::new();
+        for east in meeting_turns(Rect::new([-180.0, -90.0], [180.0, 90.0]), extent) {
+            let turn = Rect::new([east - 180.0, -90.0], [east + 180.0, 90.0]);
+            pieces.push(moved(&self.clipped(turn, budget)?, -east, budget)?.shape().clone());
+        }
+        let whole = self.with_shape(Shape::GeometryCollection(pieces.into()));
+        Ok(self.degrees.get_or_init(|| Box::new(whole)))
     }
 
     /// Refuses a geometry whose longitudes span too many turns.
@@ -35,10 +61,31 @@ fn too_many_turns() -> Error {
     ))
 }
 
+/// Two geometries of one system, so that they meet in the plane where they meet on the earth.
+/// Returns none if they do so as they are written.
+#[inline]
+pub fn in_one_turn<'g>(
+    [a, b]: [&'g Geometry; 2],
+    budget: &dyn Budget,
+) -> Result<Option<Box<[Cow<'g, Geometry>; 2]>>> {
+    let is_placed = |own: &Geometry| own.is_on_sphere() && own.has_few_turns();
+    let may_move =
+        a.is_beyond_antimeridian() && is_placed(b) || b.is_beyond_antimeridian() && is_placed(a);
+    if !may_move {
+        return Ok(None);
+    }
+    let Some((ours, theirs)) = a.extent().zip(b.extent()) else { return Ok(None) };
+    Ok(Some(Box::new(match Vec::from_iter(meeting_turns(ours, theirs))[..] {
+        [] | [0.0] => return Ok(None),
+        [east] => brought_together([a, b], east, budget)?,
+        _ => [a.within_one_turn(budget)?, b.within_one_turn(budget)?].map(Cow::Borrowed),
+    })))
+}
+
 /// Whether two geometries intersect as they are written, or after one is moved by whole turns. Both
 /// have few turns.
 pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
-    if Relation::SfIntersects.holds(a, b, budget)? {
+    if intersect_as_written(a, b, budget)? {
         return Ok(true);
     }
     let Some((ours, theirs)) = a.extent().zip(b.extent()) else { return Ok(false) };
@@ -48,21 +95,34 @@ pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool
         return Ok(false);
     }
 
-    let first = libm::ceil((theirs.min().x - ours.max().x) / 360.0);
-    for east in (0..=2 * TURNS_MAX).map(|turn| 360.0 * (first + f64::from(turn))) {
-        if east == 0.0 || !boxes_meet(ours, east, theirs) {
-            continue;
-        }
-        // Moving rounds the longitudes, so the order of the arguments must not decide which
-        // geometry moves.
-        let moves_a = a.points() < b.points() || (a.points() == b.points() && east < 0.0);
-        let (copy, other) =
-            if moves_a { (moved(a, east, budget)?, b) } else { (moved(b, -east, budget)?, a) };
-        if Relation::SfIntersects.holds(&copy, other, budget)? {
+    for east in meeting_turns(ours, theirs).filter(|east| *east != 0.0) {
+        let [a, b] = brought_together([a, b], east, budget)?;
+        if intersect_as_written(&a, &b, budget)? {
             return Ok(true);
         }
     }
     Ok(false)
+}
+
+/// The whole turns to the east, in degrees, after which the first box meets the second.
+fn meeting_turns(a: Rect, b: Rect) -> impl Iterator<Item = f64> {
+    let first = libm::ceil((b.min().x - a.max().x) / 360.0);
+    let all = (0..=2 * TURNS_MAX).map(move |turn| 360.0 * (first + f64::from(turn)));
+    all.filter(move |east| boxes_meet(a, *east, b))
+}
+
+/// Moves the first geometry to the east, or the second one as far to the west. That rounds the
+/// longitudes, so the order of the arguments must not decide which geometry moves.
+fn brought_together<'g>(
+    [a, b]: [&'g Geometry; 2],
+    east: f64,
+    budget: &dyn Budget,
+) -> Result<[Cow<'g, Geometry>; 2]> {
+    let moves_a = a.points() < b.points() || (a.points() == b.points() && east < 0.0);
+    Ok(match moves_a {
+        true => [Cow::Owned(moved(a, east, budget)?), Cow::Borrowed(b)],
+        false => [Cow::Borrowed(a), Cow::Owned(moved(b, -east, budget)?)],
+    })
 }
 
 /// Whether two boxes meet after the first is moved to the east.

@@ -1,11 +1,9 @@
 //! National grids and older datums, and the conversion of a point between one of them and WGS 84.
 //!
-//! `grids.txt` lists them, and `proj4rs` computes. That library calls the sine of the platform,
-//! whose last bit may differ between machines. So each result is rounded to about a millimetre,
-//! which is a million times coarser than such a difference.
+//! `grids.txt` lists them. Results are rounded to about a millimetre, which keeps them short.
 
-use geo_types::Coord;
-use proj4rs::Proj;
+use super::projection::{Projection, number};
+use geo_types::{Coord, Rect};
 use std::sync::{LazyLock, OnceLock};
 
 /// The steps of the rounding in one degree, and in one metre or foot.
@@ -21,9 +19,8 @@ const BEYOND_AREA_DEGREES: f64 = 10.0;
 const ROUND_TRIP_UNITS: f64 = 1.0;
 const ROUND_TRIP_DEGREES: f64 = 1e-3;
 
-/// Mercator's metres are true only at the equator, so its lengths mean nothing.
+/// This projection has no points for the poles.
 const MERCATOR: &str = "+proj=merc ";
-const DEGREES: &str = "+proj=longlat ";
 
 static GRIDS: LazyLock<Vec<Grid>> = LazyLock::new(|| {
     include_str!("grids.txt")
@@ -32,8 +29,6 @@ static GRIDS: LazyLock<Vec<Grid>> = LazyLock::new(|| {
         .map(Grid::parse)
         .collect()
 });
-
-static WGS_84: LazyLock<Proj> = LazyLock::new(|| projection("+proj=longlat +datum=WGS84"));
 
 /// A system of the EPSG that can be converted to longitudes and latitudes of WGS 84.
 #[derive(Debug)]
@@ -44,8 +39,10 @@ pub(crate) struct Grid {
     /// West, south, east and north, in degrees. The west is greater than the east if the area
     /// crosses the antimeridian.
     pub area: [f64; 4],
-    definition: &'static str,
-    projection: OnceLock<Box<Proj>>,
+    /// The box in which lengths in the plane are within 0.45 % of those on the earth.
+    true_plane: Option<Rect>,
+    pub(crate) definition: &'static str,
+    projection: OnceLock<Box<Projection>>,
 }
 
 impl Grid {
@@ -61,46 +58,60 @@ impl Grid {
 
     fn parse(line: &'static str) -> Grid {
         let columns = Vec::from_iter(line.split('|'));
-        let [code, name, first_axis, area, definition] = columns[..] else {
-            panic!("a grid has five columns: {line}")
+        let [code, name, first_axis, area, true_plane, definition] = columns[..] else {
+            panic!("a grid has six columns: {line}")
         };
-        let mut sides = area.split(' ').map(|side| side.parse().expect("a side is a number"));
+        let sides = |text: &str| {
+            <[f64; 4]>::try_from(Vec::from_iter(text.split_whitespace().map(number))).ok()
+        };
         Grid {
             code: code.parse().expect("a code is a number"),
             name,
             has_y_first: first_axis == "north",
-            area: std::array::from_fn(|_| sides.next().expect("an area has four sides")),
+            area: sides(area).expect("an area has four sides"),
+            true_plane: sides(true_plane)
+                .map(|[west, south, east, north]| Rect::new([west, south], [east, north])),
             definition,
             projection: OnceLock::new(),
         }
     }
 
-    /// The metres of one unit, if lengths in the plane of the grid are nearly those on the earth.
-    pub fn metres_per_unit(&self) -> Option<f64> {
-        (!self.has_degrees() && !self.definition.starts_with(MERCATOR))
-            .then(|| self.projection().to_meter())
+    /// The metres of one unit, if lengths in the plane are nearly those on the earth in a box, and
+    /// up to so many metres from it.
+    pub fn metres_per_unit(&self, extent: Rect, reach: f64) -> Option<f64> {
+        let (plane, unit) = (self.true_plane?, self.projection().metres_per_unit);
+        let margins = [extent.min() - plane.min(), plane.max() - extent.max()];
+        margins.iter().all(|margin| margin.x.min(margin.y) * unit >= reach).then_some(unit)
+    }
+
+    /// The same for areas, which some projections keep everywhere.
+    pub fn metres_per_unit_of_area(&self, extent: Rect) -> Option<f64> {
+        let projection = self.projection();
+        (projection.keeps_areas().then_some(projection.metres_per_unit))
+            .or(self.metres_per_unit(extent, 0.0))
     }
 
     pub fn has_degrees(&self) -> bool {
-        self.definition.starts_with(DEGREES)
+        self.projection().has_degrees()
     }
 
     /// The longitude and the latitude of a point; none if it is far from the area of the grid.
     pub fn unproject(&self, point: Coord) -> Option<Coord> {
-        let place = Grid::convert(self.projection(), &WGS_84, point)
+        let place = Some(rounded(self.projection().unproject(point), STEPS_PER_DEGREE))
             .filter(|place| self.is_near(*place))?;
-        let error = Grid::convert(&WGS_84, self.projection(), place)? - point;
-        (error.x.abs().max(error.y.abs()) <= ROUND_TRIP_UNITS).then_some(place)
+        let error = self.projection().project(place) - point;
+        is_within(error, ROUND_TRIP_UNITS).then_some(place)
     }
 
     /// The point at a longitude and a latitude; none if that place is far from the area of the
     /// grid.
     pub fn project(&self, place: Coord) -> Option<Coord> {
+        let steps = if self.has_degrees() { STEPS_PER_DEGREE } else { STEPS_PER_UNIT };
         let point =
-            self.is_near(place).then(|| Grid::convert(&WGS_84, self.projection(), place))??;
-        let error = Grid::convert(self.projection(), &WGS_84, point)? - place;
+            self.is_near(place).then(|| rounded(self.projection().project(place), steps))?;
+        let error = self.projection().unproject(point) - place;
         let eastward = if place.y.abs() == 90.0 { 0.0 } else { crate::sphere::wrap(error.x) };
-        (eastward.abs().max(error.y.abs()) <= ROUND_TRIP_DEGREES).then_some(point)
+        is_within(Coord { x: eastward, ..error }, ROUND_TRIP_DEGREES).then_some(point)
     }
 
     fn is_near(&self, place: Coord) -> bool {
@@ -109,31 +120,21 @@ impl Grid {
         let eastward = (place.x - west + BEYOND_AREA_DEGREES).rem_euclid(360.0);
         let latitudes =
             (south - BEYOND_AREA_DEGREES).max(-90.0)..=(north + BEYOND_AREA_DEGREES).min(90.0);
-        eastward <= width + 2.0 * BEYOND_AREA_DEGREES && latitudes.contains(&place.y)
+        let has_image = place.y.abs() < 90.0 || !self.definition.starts_with(MERCATOR);
+        eastward <= width + 2.0 * BEYOND_AREA_DEGREES && latitudes.contains(&place.y) && has_image
     }
 
-    fn convert(from: &Proj, to: &Proj, point: Coord) -> Option<Coord> {
-        let input = |number: f64| if from.is_latlong() { number.to_radians() } else { number };
-        let output = |number: f64| match to.is_latlong() {
-            true => rounded(number.to_degrees(), STEPS_PER_DEGREE),
-            false => rounded(number, STEPS_PER_UNIT),
-        };
-        // The library fails for a point that has no image.
-        let (x, y) =
-            proj4rs::adaptors::transform_xy(from, to, input(point.x), input(point.y)).ok()?;
-        (x.is_finite() && y.is_finite()).then(|| Coord { x: output(x), y: output(y) })
-    }
-
-    fn projection(&self) -> &Proj {
-        self.projection.get_or_init(|| Box::new(projection(self.definition)))
+    fn projection(&self) -> &Projection {
+        self.projection.get_or_init(|| Box::new(Projection::of(self.definition)))
     }
 }
 
-fn projection(definition: &str) -> Proj {
-    Proj::from_proj_string(definition).expect("a test converts points of each grid")
+/// An error that is no number is not within any limit.
+fn is_within(error: Coord, limit: f64) -> bool {
+    error.x.abs() <= limit && error.y.abs() <= limit
 }
 
 /// Negative zero becomes zero.
-fn rounded(number: f64, steps: f64) -> f64 {
-    (number * steps).round() / steps + 0.0
+fn rounded(point: Coord, steps: f64) -> Coord {
+    [point.x, point.y].map(|number| (number * steps).round() / steps + 0.0).into()
 }

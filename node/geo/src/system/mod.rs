@@ -5,6 +5,7 @@
 //! name is known, so its geometries meet only one another.
 
 mod grid;
+mod projection;
 
 pub(crate) use grid::Grid;
 

@@ -68,11 +68,120 @@ fn each_grid_converts_its_area_and_stretches_no_way_too_much() {
                 grid.code
             );
 
-            let Some(unit) = grid.metres_per_unit() else { continue };
+            let Some(unit) = grid.metres_per_unit(geo_types::Rect::new(point, point), 0.0) else {
+                continue;
+            };
             for step in [Coord { x: 100.0, y: 0.0 }, Coord { x: 0.0, y: 100.0 }] {
                 let next = Geometry::point(grid.unproject(point + step).unwrap());
                 let stretch = metres(&Geometry::point(back), &next) / (100.0 * unit);
-                assert!(stretch < 0.97 * GRID_STRETCH_MAX, "{}: {stretch} at {place:?}", grid.code);
+                let allowed = 0.985..0.995 * GRID_STRETCH_MAX;
+                assert!(allowed.contains(&stretch), "{}: {stretch} at {place:?}", grid.code);
+            }
+        }
+    }
+}
+
+#[test]
+fn each_grid_has_its_points_where_proj4rs_has_them() {
+    let random = &mut StdRng::seed_from_u64(1);
+    let parse = |definition| proj4rs::Proj::from_proj_string(definition).unwrap();
+    let degrees = parse("+proj=longlat +datum=WGS84");
+    for grid in Grid::all() {
+        let (theirs, has_degrees) = (parse(grid.definition), grid.has_degrees());
+        for beyond in [0.0, 5.0].repeat(10) {
+            let place = place_near(grid, beyond, random);
+            let [x, y] = [place.x, place.y].map(f64::to_radians);
+            let (x, y) = proj4rs::adaptors::transform_xy(&degrees, &theirs, x, y).unwrap();
+            let (expected, limit) = match has_degrees {
+                true => (Coord { x: x.to_degrees(), y: y.to_degrees() }, 2e-8),
+                false => (Coord { x, y }, 0.002),
+            };
+            let error = grid.project(place).unwrap() - expected;
+            assert!(error.x.hypot(error.y) < limit, "{}: {error:?} at {place:?}", grid.code);
+        }
+    }
+}
+
+/// The libraries of glibc and of musl give this point different latitudes.
+#[test]
+fn projections_have_the_same_bits_on_every_platform() {
+    let place = Grid::of(27700).unwrap().unproject(Coord { x: 470_100.0, y: 265_600.0 });
+    assert_eq!(place, Some(Coord { x: -0.973_806_55, y: 52.284_079_75 }));
+    let sources = [
+        include_str!("../system/projection/mod.rs"),
+        include_str!("../system/projection/ellipsoid.rs"),
+        include_str!("../system/projection/method.rs"),
+        include_str!("../system/projection/surfaces.rs"),
+    ];
+    for name in "sin cos tan asin acos atan exp ln log pow hypot mul_add".split(' ') {
+        assert!(sources.iter().all(|source| !source.contains(&format!(".{name}"))), "{name}");
+    }
+}
+
+/// The expected values are those of PROJ on the ellipsoid.
+#[test]
+fn a_grid_is_measured_on_the_earth_where_its_plane_is_not_true() {
+    let is_near = |measure: f64, expected: f64| (measure / expected - 1.0).abs() < 0.006;
+    let [a, b] = ["POINT(0 -3909167)", "POINT(68224 -3908571)"].map(|text| in_epsg(3413, text));
+    assert!(is_near(metres(&a, &b), 63_994.0));
+    let square = in_epsg(3413, "BOX(0 -3909167,1000 -3908167)");
+    assert!(is_near(square.area(&Unlimited).unwrap(), 879_786.0));
+    let circle = a.metric_buffer(63_994.0, &Unlimited).unwrap();
+    assert!((circle.extent().unwrap().max().x / 68_227.0 - 1.0).abs() < 0.01);
+
+    // Twelve degrees from the middle of its zone, UTM is 2 % too long.
+    let far = in_epsg(32631, "LINESTRING(1845000 0,1846000 0)");
+    assert!(is_near(far.length(&Unlimited).unwrap(), 978.4));
+    let cell_in_portugal = in_epsg(3035, "BOX(1950000 2670000,1951000 2671000)");
+    assert_eq!(cell_in_portugal.area(&Unlimited), Ok(1e6));
+}
+
+#[test]
+fn measures_are_those_of_what_polygons_cover() {
+    let area = |text: &str| read(text).unwrap().area(&Unlimited).unwrap();
+    assert!((area("POLYGON((0 0,1 1,1 0,0 1,0 0))") / 6.182e9 - 1.0).abs() < 0.001);
+
+    let square = "POLYGON((0 0,2 0,2 2,0 2,0 0))";
+    for (text, area, perimeter) in [
+        (format!("GEOMETRYCOLLECTION({square},{square})"), 4.0, 8.0),
+        ("MULTIPOLYGON(((0 0,4 0,4 4,0 4,0 0)),((1 1,2 1,2 2,1 2,1 1)))".into(), 16.0, 16.0),
+        ("MULTIPOLYGON(((0 0,2 0,2 2,0 2,0 0)),((1 0,3 0,3 2,1 2,1 0)))".into(), 6.0, 10.0),
+        ("POLYGON((0 0,4 3,4 0,0 3,0 0))".into(), 6.0, 16.0),
+    ] {
+        let geometry = in_epsg(28992, &text);
+        assert_eq!(geometry.area(&Unlimited), Ok(area), "{text}");
+        assert_eq!(geometry.perimeter(&Unlimited), Ok(perimeter), "{text}");
+    }
+}
+
+#[test]
+fn a_longitude_beyond_180_degrees_is_the_same_place_in_relations_and_windows() {
+    let hawaii = "BOX(-161 18,-154 23)";
+    let fiji = "POLYGON((176 -20,183 -20,183 -15,176 -15,176 -20))";
+    for (inner, outer, is_within) in [
+        ("POINT(202.14 21.31)", hawaii, true),
+        ("POINT(-517.86 21.31)", hawaii, true),
+        ("POINT(222.14 21.31)", hawaii, false),
+        ("POINT(-157.86 21.31)", "BOX(199 18,206 23)", true),
+        ("POINT(-179 -17)", fiji, true),
+        ("POINT(180 -17)", fiji, true),
+        ("POINT(-176 -17)", fiji, false),
+        (fiji, "BOX(-180 -90,180 90)", true),
+        (fiji, "BOX(170 -30,-170 0)", true),
+        (fiji, "BOX(170 -30,-178 0)", false),
+        ("POINT(0 1)", "BOX(0 -80,360 80)", true),
+        // This box is no place on the earth, so the point is taken as it is written.
+        ("POINT(202 21)", "BOX(0 0,1000 1000)", true),
+    ] {
+        let [a, b] = [inner, outer].map(|text| read(text).unwrap());
+        assert_eq!(Relation::SfWithin.holds(&a, &b, &Unlimited), Ok(is_within), "{inner} {outer}");
+        assert_eq!(Relation::SfContains.holds(&b, &a, &Unlimited), Ok(is_within), "{outer}");
+        if is_within {
+            assert!(a.difference(&b, &Unlimited).unwrap().is_empty(), "{inner} {outer}");
+            for [stored, searched] in [[&a, &b], [&b, &a]] {
+                let stored = stored.index_place(&Unlimited).unwrap().unwrap().boxes;
+                let windows = searched.search_place(32, &Unlimited).unwrap().boxes;
+                assert!(windows.iter().any(|window| window.meets(&stored)), "{inner} {outer}");
             }
         }
     }

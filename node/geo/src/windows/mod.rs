@@ -40,16 +40,27 @@ const MARGIN: f64 = 1e-9;
 impl Geometry {
     /// The box for an index, which is the extent; none if the geometry is empty.
     pub(crate) fn index_bounds(&self) -> Option<Bounds> {
-        let extent = sides(self.extent()?);
+        let mut extent = sides(self.extent()?);
+        if self.is_beyond_antimeridian() {
+            // A window may name its places by their usual longitudes.
+            extent = union(extent, [-180.0, extent[1], 180.0, extent[3]]);
+        }
         // Every distance from a geometry with too many turns fails, so every search must find it.
         let has_too_many_turns = self.is_on_sphere() && !self.has_few_turns();
         Some(if has_too_many_turns { Bounds::ALL } else { Bounds::around(extent) })
     }
 
-    /// At most `max` boxes, but at least one, that cover the geometry in the plane. An empty
-    /// geometry has none.
+    /// At most `max` boxes, but at least one, that cover the geometry in the plane, and its places
+    /// at their usual longitudes. An empty geometry has none.
     pub(crate) fn windows(&self, max: usize) -> Vec<Bounds> {
-        self.cover(max).into_iter().map(Bounds::around).collect()
+        let mut usual = Vec::new();
+        if let (Some(extent), true) = (self.extent(), self.is_beyond_antimeridian()) {
+            widen(sides(extent), MARGIN, &mut usual);
+            if usual.len() >= max {
+                return vec![Bounds::ALL];
+            }
+        }
+        self.cover(max - usual.len()).into_iter().map(Bounds::around).chain(usual).collect()
     }
 
     /// Boxes that meet the [`index_bounds`](Self::index_bounds) of every geometry in CRS84 whose

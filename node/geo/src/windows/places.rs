@@ -9,8 +9,8 @@ use crate::{Bounds, Budget, EARTH_RADIUS, Error, Geometry, Result};
 /// A converted edge strays, and its points are rounded. Its boxes are wider by so many degrees.
 const STRAY_DEGREES: f64 = 4.0 * STRAY_METRES / EARTH_RADIUS * 180.0 / std::f64::consts::PI;
 
-/// Near its area, a way on the earth is at most so many times as long as in the plane of a grid.
-pub(crate) const GRID_STRETCH_MAX: f64 = 1.25;
+/// Where a grid is measured in its plane, a way on the sphere is at most so many times as long.
+pub(crate) const GRID_STRETCH_MAX: f64 = 1.02;
 
 /// Some boxes, with the [key](crate::System::key) of their system.
 #[derive(Clone, Debug, PartialEq)]
