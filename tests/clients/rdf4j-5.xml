@@ -16,5 +16,15 @@
       <artifactId>rdf4j-repository-testsuite</artifactId>
       <version>5.2.2</version>
     </dependency>
+    <dependency>
+      <groupId>org.eclipse.rdf4j</groupId>
+      <artifactId>rdf4j-sail-memory</artifactId>
+      <version>5.2.2</version>
+    </dependency>
+    <dependency>
+      <groupId>org.eclipse.rdf4j</groupId>
+      <artifactId>rdf4j-repository-sail</artifactId>
+      <version>5.2.2</version>
+    </dependency>
   </dependencies>
 </project>

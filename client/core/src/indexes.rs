@@ -114,8 +114,10 @@ impl Client {
         &self,
         predicate: &str,
     ) -> Result<Option<Notice>, ClientError> {
-        let statement =
-            Statement::new(MEETS_NOTHING).bind("p", Term::Iri(predicate.into())).infer(false);
+        let statement = Statement::new(MEETS_NOTHING)
+            .bind("p", Term::Iri(predicate.into()))
+            .infer(false)
+            .skip_unusable_geometries(true);
         Ok(self.query_statement(&statement, Position::Recent).await?.all_with_notice().await?.1)
     }
 

@@ -11,8 +11,8 @@ use beam_wire::own::own_statement;
 use beam_wire::settings::{
     ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, LANGUAGE_TAGS,
     LanguageTags, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, QUOTA, RESERVED, Ruleset, SETTINGS_GRAPH,
-    SKIP_UNUSABLE, SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE, UNION_DEFAULT_GRAPH, check_prefix,
-    check_prefix_name, quota_of,
+    SKIP_GEOMETRIES, SKIP_UNUSABLE, SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE, UNION_DEFAULT_GRAPH,
+    check_prefix, check_prefix_name, quota_of,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +56,9 @@ pub struct Settings {
     /// Whether the constraints and targets of SHACL that cannot run are skipped, instead of
     /// refusing all shapes.
     pub skip_unusable_shapes: bool,
+    /// Whether a geometry that Beam cannot use is skipped with a notice, instead of failing the
+    /// query, the update or the validation.
+    pub skip_unusable_geometries: bool,
 }
 
 impl Settings {
@@ -92,6 +95,10 @@ impl Settings {
                 }
                 (_, value) if predicate == SKIP_UNUSABLE => {
                     settings.skip_unusable_shapes |=
+                        TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, value) if predicate == SKIP_GEOMETRIES => {
+                    settings.skip_unusable_geometries |=
                         TermId::of(&value) == RESERVED.union_is_on.object;
                 }
                 (_, value) if predicate == SPATIAL_RELATIONS => {
@@ -256,6 +263,14 @@ impl Client {
     /// while a stored shape cannot run.
     pub async fn set_skip_unusable_shapes(&self, is_on: bool) -> Result<Version, ClientError> {
         self.replace_setting(SKIP_UNUSABLE, &[is_on.to_string()]).await
+    }
+
+    /// Sets [`Settings::skip_unusable_geometries`], and returns the version from which that holds.
+    ///
+    /// # Errors
+    /// As [`Client::update`].
+    pub async fn set_skip_unusable_geometries(&self, is_on: bool) -> Result<Version, ClientError> {
+        self.replace_setting(SKIP_GEOMETRIES, &[is_on.to_string()]).await
     }
 
     /// Sets [`Settings::spatial_relations`], and returns the version from which that holds.

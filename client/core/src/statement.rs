@@ -39,6 +39,8 @@ pub struct Statement {
     pub allows_unused_bindings: bool,
     /// See [`Statement::delete_from_all_graphs`].
     pub deletes_from_all_graphs: bool,
+    /// See [`Statement::skip_unusable_geometries`].
+    pub skips_unusable_geometries: Option<bool>,
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
     pub(crate) template_graphs: TemplateGraphs,
     /// The shapes of a validation, with the hash of the text that stands for them.
@@ -59,6 +61,7 @@ impl Statement {
             bindings: BTreeMap::new(),
             allows_unused_bindings: false,
             deletes_from_all_graphs: false,
+            skips_unusable_geometries: None,
             template_graphs: TemplateGraphs::default(),
             validation: None,
         }
@@ -104,6 +107,12 @@ impl Statement {
     /// Without this option, such a triple is deleted from the stored default graph only.
     pub fn delete_from_all_graphs(self, is_on: bool) -> Statement {
         Statement { deletes_from_all_graphs: is_on, ..self }
+    }
+
+    /// Lets spatial functions skip the values that they cannot use, with a [notice](crate::Notice).
+    /// With none, the [setting](crate::Settings::skip_unusable_geometries) of the database decides.
+    pub fn skip_unusable_geometries(self, is_on: impl Into<Option<bool>>) -> Statement {
+        Statement { skips_unusable_geometries: is_on.into(), ..self }
     }
 
     /// Refuses its SERVICE and LOAD. For a client that runs the text of a user without that right.
@@ -163,6 +172,7 @@ impl Statement {
             federates,
             bindings: self.bindings.clone().into_iter().collect(),
             checks_bindings: self.checks_bindings(),
+            skips_geometries: self.skips_unusable_geometries,
             notices: true,
             ..QueryOptions::default()
         };
@@ -210,6 +220,7 @@ impl Statement {
             checks_bindings: self.checks_bindings(),
             deletes_from_all_graphs: self.deletes_from_all_graphs,
             template_graphs: self.template_graphs.clone(),
+            skips_geometries: self.skips_unusable_geometries,
             notices: true,
             reports_keys: true,
             ..UpdateOptions::default()

@@ -184,6 +184,8 @@ class Cells(Case):
         for options in ({"iris": {"v": "urn:r:"}}, {"datatypes": {"v": XSD + "integer"}}):
             with self.assertRaisesRegex(ValueError, "may have lost digits"):
                 written([9007199254740993, None], **options)
+            with self.assertRaisesRegex(ValueError, "may have lost digits"):
+                written(numpy.float32([16777217]), **options)
 
     def test_missing_values_make_no_fact(self) -> None:
         missing = [None, math.nan, pandas.NA, pandas.NaT, numpy.datetime64("NaT", "s"), numpy.float32("nan")]

@@ -90,7 +90,7 @@ pub use limits::memory::{Held, Memory, Pool, pool_bytes};
 pub use limits::reads::{Clears, Conflicts, Reads};
 pub use limits::rights::{Rights, graph_name, includes};
 pub use limits::spill::ScratchSpace;
-pub use limits::unusable::UnusableValues;
+pub use limits::unusable::{Skipped, UnusableValues};
 pub use limits::web::{Select, Selected, Solutions, Web};
 pub use limits::{DefaultGraph, Limits, MEMORY_BYTES, Resources, Settings};
 pub use operators::fragment::{ALL_ID_PREFIXES, centres_of, id_prefix};

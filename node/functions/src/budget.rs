@@ -31,9 +31,11 @@ pub trait Budget {
         usize::MAX
     }
 
-    /// Learns of a value that a function cannot use. Its row gets an error of SPARQL, and the
-    /// answer a notice.
-    fn note_unusable(&self, _: Unusable) {}
+    /// Learns of a value that a spatial function cannot use. Unless it stops the query, the row
+    /// gets an error of SPARQL.
+    fn note_unusable(&self, _: Unusable) -> Result<(), Stopped> {
+        Ok(())
+    }
 }
 
 /// A value that a spatial function cannot use.
@@ -43,6 +45,8 @@ pub struct Unusable {
     pub key: u64,
     /// The reason, and the beginning of the value.
     pub message: String,
+    /// The value is a geometry by the standards, and the limit is Beam's.
+    pub is_valid: bool,
 }
 
 /// A [`Budget`] has refused, and knows why.

@@ -205,13 +205,17 @@ impl Call {
             "a call gets the arguments that it was prepared for"
         );
         cx.work(CALL_STEPS + arguments.iter().map(Cell::steps).sum::<usize>())?;
-        match &self.prepared {
+        let result = match &self.prepared {
             Prepared::Plain(evaluate) => evaluate(&arguments, cx),
             Prepared::Cast(datatype) => casts::cast(&arguments[0], datatype, cx),
             Prepared::Pattern(call) => call.evaluate(&arguments, cx),
             Prepared::Collation(call) => call.evaluate(&arguments, cx),
             Prepared::Spatial(call) => call.evaluate_cells(&arguments, cx),
-        }
+        };
+        result.map_err(|error| match error {
+            Error::Type => crate::values::no_result(arguments.iter()),
+            other => other,
+        })
     }
 
     /// The keyword or the IRI of its function.

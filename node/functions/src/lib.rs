@@ -38,6 +38,9 @@ pub use values::{
     Value, Width, append_sort_key, binary, minus, plus, sort_key, term_bytes,
 };
 
+pub use beam_rdf::star::PREFIX as REIFIER_PREFIX;
+pub use library::star::{QUOTE, UNQUOTE, reifier};
+
 /// The IRI of the function for [`usual_case`].
 pub const USUAL_CASE: &str = "urn:beam:function:language-case";
 

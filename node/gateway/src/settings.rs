@@ -16,12 +16,13 @@ pub const CONTEXTS_BYTES_MAX: usize = 8 << 20;
 
 const PREFIX: &str = "prefix.";
 const CONTEXT: &str = "context.";
-const NAMED: [(&str, Key); 10] = [
+const NAMED: [(&str, Key); 11] = [
     ("union-default-graph", Key::UnionDefaultGraph),
     ("inference", Key::Inference),
     ("ontology-graphs", Key::OntologyGraphs),
     ("allow-shacl-warnings", Key::AllowWarnings),
     ("skip-unusable-shapes", Key::SkipUnusable),
+    ("skip-unusable-geometries", Key::SkipGeometries),
     ("spatial-relations", Key::SpatialRelations),
     ("isolation", Key::Isolation),
     ("quota", Key::Quota),
@@ -38,6 +39,7 @@ pub enum Key {
     OntologyGraphs,
     AllowWarnings,
     SkipUnusable,
+    SkipGeometries,
     SpatialRelations,
     Isolation,
     Quota,
@@ -66,6 +68,7 @@ impl Key {
             Key::UnionDefaultGraph
             | Key::AllowWarnings
             | Key::SkipUnusable
+            | Key::SkipGeometries
             | Key::SpatialRelations => Some("false"),
             Key::OntologyGraphs => Some(ALL_GRAPHS),
             Key::Inference | Key::Quota => Some("none"),
@@ -94,6 +97,7 @@ pub fn values(settings: Settings) -> Vec<(Key, Value)> {
         (Key::SpatialRelations, json!(settings.spatial_relations)),
     ]
     .into_iter()
+    .chain(settings.skip_unusable_geometries.then_some((Key::SkipGeometries, json!(true))))
     .chain(settings.isolation.map(|level| (Key::Isolation, json!(level.name()))))
     .chain(settings.quota_bytes.map(|bytes| (Key::Quota, json!(size::text(bytes)))))
     .chain(case.map(|case| (Key::LanguageTags, json!(case.name()))))
@@ -114,6 +118,7 @@ pub async fn set(client: &Client, key: &Key, value: &str) -> Result<Version, Set
         Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
         Key::AllowWarnings => client.set_allow_shacl_warnings(is_on()?).await?,
         Key::SkipUnusable => client.set_skip_unusable_shapes(is_on()?).await?,
+        Key::SkipGeometries => client.set_skip_unusable_geometries(is_on()?).await?,
         Key::SpatialRelations => client.set_spatial_relations(is_on()?).await?,
         Key::Isolation => {
             let level =

@@ -58,6 +58,22 @@ pub fn quoted(term: &Term) -> Option<[Term; 3]> {
     parse(&text).ok()
 }
 
+/// The facts with `rdf:reifies` that a graph needs for a term: one for each quoted triple in it,
+/// the outermost last.
+pub fn links(term: &Term) -> Vec<[Term; 3]> {
+    let mut links = Vec::new();
+    // A reifier beyond the limits is an ordinary IRI.
+    let is_reifier =
+        has_prefix(term) && convert(&mut term.clone(), &mut |_| Ok(()), &mut links).is_ok();
+    if is_reifier { links } else { Vec::new() }
+}
+
+/// The terms of the quoted triple that an IRI stands for. Those that are quoted are reifiers, too.
+pub fn parts(iri: &str) -> Option<[Term; 3]> {
+    let iri = iri.starts_with(PREFIX).then(|| Term::Iri(iri.into()))?;
+    if let [_, _, Term::Triple(parts)] = links(&iri).pop()? { Some(*parts) } else { None }
+}
+
 /// Whether a fact is the one that links such a reifier to its triple.
 pub fn is_link([subject, predicate, _]: &[Term; 3]) -> bool {
     is_reifies(predicate) && has_prefix(subject)

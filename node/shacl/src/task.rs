@@ -2,7 +2,7 @@
 
 use crate::{Validation, validate};
 use beam_engine::parts::{check_axioms, given_dataset, metered};
-use beam_engine::{Choices, Data, Event, Limits, Options, Query, Result, Text, execute};
+use beam_engine::{Choices, Data, Event, Limits, Options, Query, Result, Skipped, Text, execute};
 use beam_sparql::algebra;
 use beam_wire::env::Env;
 use beam_wire::message::request::{QueryBody, QueryOptions};
@@ -55,16 +55,19 @@ impl Task {
             };
 
             let union = options.union_default_graph;
+            let of_check = Choices {
+                union,
+                infer: options.infer,
+                names_relation: false,
+                skips: options.skips_geometries,
+                skipped_anyway: Skipped::Nothing,
+            };
             let choices = match &work {
-                Work::Query(query) => query.choices(union, options.infer),
-                Work::Validate(_) => Choices {
-                    union: union.or(Some(false)),
-                    infer: Some(false),
-                    names_relation: false,
-                },
-                Work::CheckAxioms(_) => {
-                    Choices { union, infer: options.infer, names_relation: false }
+                Work::Query(query) => query.choices(options),
+                Work::Validate(_) => {
+                    Choices { union: union.or(Some(false)), infer: Some(false), ..of_check }
                 }
+                Work::CheckAxioms(_) => of_check,
             };
             Ok(Task { choices, work })
         })

@@ -13,10 +13,13 @@ use beam_engine::parts::{
 use beam_engine::{
     BATCH_MAX, Held, Limits, Memory, Options, QueryError, Reads, Remote, Result, Source, includes,
 };
+use beam_engine::{Settings, Skipped};
 use beam_wire::command::{AccessPath, Builder, FactRef};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::settings::{RESERVED, UNUSABLE_SKIPPED, WARNINGS_PASS, governs_validation};
+use beam_wire::settings::{
+    QuerySettings, RESERVED, UNUSABLE_SKIPPED, WARNINGS_PASS, governs_validation,
+};
 use beam_wire::{CallError, Fact, Term, TermId};
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -228,7 +231,22 @@ impl Write {
             if shapes.is_empty() {
                 return Ok(Vec::new());
             }
-            let (results, reads) = self.check(shapes, affected, source, limits, env).await?;
+            let check = |skipped| {
+                let settings = Settings { skipped, ..limits.settings };
+                Box::pin(self.check(
+                    shapes,
+                    affected,
+                    source,
+                    Limits { settings, ..limits.clone() },
+                    env,
+                ))
+            };
+            let (results, reads) = match check(Skipped::Nothing).await {
+                Err(QueryError::Unusable(_)) if skips_geometries(source).await? => {
+                    check(Skipped::All).await?
+                }
+                checked => checked?,
+            };
             if !results.is_empty() {
                 return Err(CallError::from(violation(results, &self.data)).into());
             }
@@ -291,6 +309,12 @@ impl Write {
         }
         Ok((results, reads))
     }
+}
+
+/// Only the database lets a guard skip geometries, and no writer.
+async fn skips_geometries(source: &dyn Source) -> Result<bool> {
+    let found = source.lookup(QuerySettings::patterns().into(), BATCH_MAX).await?;
+    Ok(QuerySettings::of(&found.facts).skips_geometries)
 }
 
 fn parse_stored(

@@ -276,6 +276,8 @@ pub struct Update {
     pub operations: Vec<Operation>,
     /// Where each of them is written.
     pub places: Vec<OperationSpan>,
+    /// Whether one of them is SPARQL-star.
+    pub is_star: bool,
 }
 
 /// Where an operation is written, in bytes before the end of the text.

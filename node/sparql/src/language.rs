@@ -1,7 +1,7 @@
 //! The case of language tags in expressions. Beam stores tags in lower case, and people write
 //! `en-GB`. So `=`, IN, sameTerm and a join with VALUES ignore the case of what LANG returns. The
-//! searches in strings, and the stored strings that EXISTS and MINUS look for, do so, too, unless a
-//! dialect gives tags their usual case.
+//! searches in strings, and joins with stored strings, do so, too, unless a dialect gives tags
+//! their usual case.
 
 use crate::algebra::{Element, Expression, Name, Operator, Pattern, TermPattern, Values};
 use crate::tokens::{Kind, Token, tokens};
@@ -77,7 +77,8 @@ fn compared_strings<'a, 't>(
 /// Makes the comparisons of tags in a pattern ignore case, and gives LANG the case of a dialect.
 pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
     let (has_usual_case, made) = (dialect.has_usual_case, &Cell::new(0));
-    let mut tags = Tags { variables: HashSet::new(), has_usual_case, is_only_tested: false, made };
+    let none = &HashSet::new();
+    let mut tags = Tags { variables: HashSet::new(), has_usual_case, tested: none, made };
     tags.collect(Child::Pattern(pattern));
     tags.rewrite(Child::Pattern(pattern));
 }
@@ -86,8 +87,8 @@ struct Tags<'a> {
     /// The variables that BIND or AS gives a tag.
     variables: HashSet<Variable>,
     has_usual_case: bool,
-    /// No value of the pattern is returned, so a stored string may get another case.
-    is_only_tested: bool,
+    /// The tags whose values the pattern does not decide, so a stored string may get another case.
+    tested: &'a HashSet<Variable>,
     /// The number of hidden variables so far.
     made: &'a Cell<usize>,
 }
@@ -126,17 +127,16 @@ impl Tags<'_> {
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
             Child::Pattern(Pattern::Values(values)) => return self.respell(values),
-            Child::Pattern(pattern @ Pattern::Triples(_)) if self.is_only_tested => {
-                return self.join_stored(pattern);
+            Child::Pattern(pattern @ Pattern::Triples(_)) => return self.join_stored(pattern),
+            Child::Expression(Expression::Exists(pattern)) => {
+                return self.rewrite_tested(pattern, &self.variables);
             }
-            Child::Expression(Expression::Exists(pattern)) if !self.is_only_tested => {
-                return self.rewrite_tested(pattern);
+            Child::Pattern(Pattern::Project(inner, kept)) if !self.tested.is_empty() => {
+                return self
+                    .rewrite_tested(inner, &(self.tested & &kept.iter().cloned().collect()));
             }
-            Child::Pattern(Pattern::Sequence(elements)) if !self.variables.is_empty() => {
-                return elements.iter_mut().for_each(|element| match element {
-                    Element::Minus(pattern) => self.rewrite_tested(pattern),
-                    other => other.children_mut(&mut |child| self.rewrite(child)),
-                });
+            Child::Pattern(pattern @ Pattern::Sequence(_)) if !self.variables.is_empty() => {
+                return self.rewrite_group(pattern);
             }
             Child::Pattern(Pattern::Union(branches)) if !self.variables.is_empty() => {
                 return self.rewrite_branches(branches);
@@ -183,9 +183,97 @@ impl Tags<'_> {
         }
     }
 
-    fn rewrite_tested(&self, pattern: &mut Pattern) {
-        let inner = Tags { variables: self.variables.clone(), is_only_tested: true, ..*self };
-        inner.rewrite(Child::Pattern(pattern));
+    fn rewrite_tested(&self, pattern: &mut Pattern, tested: &HashSet<Variable>) {
+        Tags { variables: self.variables.clone(), tested, ..*self }
+            .rewrite(Child::Pattern(pattern));
+    }
+
+    /// Joins tags with the stored strings of other elements. A variable keeps the case of the
+    /// element that binds it first.
+    fn rewrite_group(&self, group: &mut Pattern) {
+        let Pattern::Sequence(elements) = group else { return };
+        let mut tested = self.tested.clone();
+        let mut stored = HashSet::new();
+        let mut conditions = Vec::new();
+        for element in elements {
+            let own = self.certain_tags(element);
+            match &mut *element {
+                Element::Minus(pattern) => self.rewrite_tested(pattern, &self.variables),
+                other => {
+                    let inner =
+                        Tags { variables: self.variables.clone(), tested: &tested, ..*self };
+                    other.children_mut(&mut |child| inner.rewrite(child))
+                }
+            }
+            for tag in own {
+                match element {
+                    Element::Join(pattern) if stored.contains(&tag) => {
+                        conditions.push(self.compare_later(pattern, &tag))
+                    }
+                    Element::Optional(pattern, own) if stored.contains(&tag) => {
+                        own.push(self.compare_later(pattern, &tag))
+                    }
+                    Element::Optional(..) => {}
+                    _ => tested.extend([tag]),
+                }
+            }
+            if let (Element::Join(Pattern::Triples(triples)), false) =
+                (element, self.has_usual_case)
+            {
+                triples
+                    .iter()
+                    .for_each(|own| own.variables(&mut |own| stored.extend([own.clone()])));
+            }
+        }
+        *group = std::mem::take(group).filtered(conditions);
+    }
+
+    /// The variables to which an element gives a tag, and nothing else.
+    fn certain_tags(&self, element: &Element) -> Vec<Variable> {
+        match element {
+            Element::Bind(variable, value) if self.is_tag(value) => vec![variable.clone()],
+            Element::Join(pattern) | Element::Optional(pattern, _) => self.tags_of(pattern),
+            _ => Vec::new(),
+        }
+    }
+
+    fn tags_of(&self, pattern: &Pattern) -> Vec<Variable> {
+        match pattern {
+            Pattern::Sequence(elements) => (elements.iter())
+                .filter(|element| !matches!(element, Element::Optional(..)))
+                .flat_map(|element| self.certain_tags(element))
+                .collect(),
+            Pattern::Project(inner, kept) | Pattern::Group(inner, kept, _) => {
+                self.tags_of(inner).into_iter().filter(|tag| kept.contains(tag)).collect()
+            }
+            Pattern::Filter(inner, _)
+            | Pattern::Graph(_, inner)
+            | Pattern::OrderBy(inner, _)
+            | Pattern::Distinct(inner)
+            | Pattern::Reduced(inner)
+            | Pattern::Slice(inner, ..) => self.tags_of(inner),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Renames a tag in a pattern, and returns the condition that joins it with the stored string
+    /// of its old name. An unbound variable joins with anything.
+    fn compare_later(&self, pattern: &mut Pattern, tag: &Variable) -> Expression {
+        let hidden = self.hidden_variable();
+        pattern.variables_mut(&mut |own| {
+            if own == tag {
+                *own = hidden.clone();
+            }
+        });
+        let mut stored = Expression::Variable(tag.clone());
+        self.lower(&mut stored);
+        let is_same = Expression::call("sameTerm", vec![Expression::Variable(hidden), stored]);
+        Expression::call("COALESCE", vec![is_same, Expression::Literal(true.into())])
+    }
+
+    fn hidden_variable(&self) -> Variable {
+        self.made.update(|made| made + 1);
+        Variable::new_unchecked(format!("_:tag {}", self.made.get()))
     }
 
     /// What one branch binds to a tag may be anything in another.
@@ -210,7 +298,7 @@ impl Tags<'_> {
                 if *iri == rdf::FIRST || iri.as_str().starts_with("http://jena.apache.org/"))
         };
         let has_function = || triples.iter().any(|triple| is_function(&triple.predicate));
-        if self.has_usual_case || self.variables.is_empty() || has_function() {
+        if self.has_usual_case || self.tested.is_empty() || has_function() {
             return;
         }
 
@@ -219,9 +307,8 @@ impl Tags<'_> {
             let TermPattern::Variable(object) = &mut triple.object else { continue };
             if let Some([_, stored]) = renamed.iter().find(|[tag, _]| tag == object) {
                 *object = stored.clone();
-            } else if self.variables.contains(object) {
-                self.made.update(|made| made + 1);
-                let stored = Variable::new_unchecked(format!("_:tag {}", self.made.get()));
+            } else if self.tested.contains(object) {
+                let stored = self.hidden_variable();
                 renamed.push([std::mem::replace(object, stored.clone()), stored]);
             }
         }

@@ -48,7 +48,7 @@ pub mod words;
 pub use dialect::{Dialect, Peer, stored_blanks};
 pub use error::Error;
 pub use language::shows_tags;
-pub use parser::{DEPTH_MAX, Options, STAR_VERSION, parse_query, parse_update};
+pub use parser::{DEPTH_MAX, Options, STAR_VERSION, has_reifier_prefix, parse_query, parse_update};
 pub use prefixes::{PrefixUse, prefix_use};
 pub use tokens::{LABEL_SERVICE, calls_out, missing_variable};
 pub use walk::Child;

@@ -4,6 +4,7 @@
 
 mod access;
 mod administration;
+mod answers;
 mod audit;
 mod bindings;
 mod callers;

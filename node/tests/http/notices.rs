@@ -68,8 +68,10 @@ fn each_format_has_the_notice_where_it_has_room() {
         );
     }
 
+    let update = format!("{PREFIXES} INSERT {{ ?s a <urn:Near> }} WHERE {{ {PLACES} }}");
+    beam.update(&update).refused(400, "skip-unusable-geometries");
     let update =
-        beam.update(&format!("{PREFIXES} INSERT {{ ?s a <urn:Near> }} WHERE {{ {PLACES} }}"));
+        beam.post("/sparql?skip-unusable-geometries=true", "application/sparql-update", update);
     let report = update.header("prefer", "return=representation").expect(200).json();
     assert!(
         report["inserted"] == 1 && report["notice"]["code"] == "unusable_geometries",
@@ -111,4 +113,26 @@ fn a_long_result_has_the_notice_at_its_end_and_commands_print_it() {
     let listed: serde_json::Value =
         serde_json::from_str(&home.run("index list --output json").unwrap()).unwrap();
     assert_eq!(listed["indexes"][0]["unusable"]["count"], 1);
+}
+
+#[test]
+fn a_long_result_is_aborted_at_a_geometry_that_beam_does_not_serve() {
+    let home = Home::small();
+    let beam = with_places(&home, 4000);
+    beam.update(&format!(
+        "{PREFIXES} INSERT DATA {{ <urn:kml> <urn:shape> '<Point/>'^^geo:kmlLiteral }}"
+    ))
+    .expect(204);
+    let select = format!(
+        "{PREFIXES} SELECT ?s {{ {{ {PLACES} }} UNION {{ ?s <urn:shape> ?w FILTER(geof:isEmpty(?w)) }} }}"
+    );
+
+    let response = beam.query(&select).header("accept", "text/csv").send().unwrap();
+    assert!(response.status() == 400 || response.bytes().is_err());
+    for way in [String::new(), format!("--url {}", beam.url)] {
+        let run = |option: &str| {
+            home.command(&format!("query {way} {option}")).arg(&select).output().unwrap().status
+        };
+        assert!(!run("").success() && run("--skip-unusable-geometries").success(), "{way}");
+    }
 }

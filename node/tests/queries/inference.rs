@@ -399,6 +399,37 @@ fn a_link_between_classes_counts_from_its_write_on() {
 }
 
 #[test]
+fn links_between_individuals_remove_no_answer() {
+    let facts = ":x a :Human ; :tel 1 . :Human owl:sameAs :Person . :Mensch owl:sameAs :Person .
+        :tel owl:sameAs :phone . GRAPH :g { :y a :Mensch }";
+    let patterns = [
+        "?s a :Person",
+        "?s :phone ?o",
+        ":x a ?class",
+        "?s :tel 1 ; a ?class",
+        ":x ?p 1",
+        "?s ?p :Mensch FILTER(?p != owl:sameAs)",
+        "?s :phone|:fax ?o",
+        "?s :phone+ ?o",
+        "GRAPH ?g { ?s a ?class }",
+        "VALUES ?p { :phone } ?s ?p ?o",
+    ];
+    for partitions in [1, 2] {
+        let cluster = inferring(partitions, facts);
+        let before = patterns.map(|pattern| rows(&cluster, pattern));
+        assert!(before.iter().all(|rows| !rows.is_empty()), "{before:?}");
+        let links = String::from_iter((0..1200).map(|n| format!(":a{n} owl:sameAs :b{n} . ")));
+        cluster.write(&format!("INSERT DATA {{ {links} }}")).unwrap();
+        assert_eq!(patterns.map(|pattern| rows(&cluster, pattern)), before);
+
+        let update =
+            "INSERT DATA { :z a :Human } ; INSERT { ?s :is :found } WHERE { ?s a :Person }";
+        cluster.write(update).unwrap();
+        assert_eq!(rows(&cluster, "?s :is :found").len(), 2);
+    }
+}
+
+#[test]
 fn paths_agree_with_triple_patterns() {
     let facts = ":A owl:equivalentClass :B . :B owl:equivalentClass :C . :p owl:inverseOf :q . :a :p 1, :b .
         :opposite rdfs:subPropertyOf owl:inverseOf";

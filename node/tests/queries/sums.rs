@@ -13,7 +13,8 @@ const SUBJECTS: usize = 900;
 /// The predicates, each with another kind of numbers.
 const KINDS: [&str; 5] = ["prices", "floats", "wide", "huge", "mixed"];
 
-const QUERIES: [&str; 7] = [
+const QUERIES: [&str; 8] = [
+    "SELECT ?k (SUM(xsd:integer(?n) / 700000) AS ?sum) { ?s :prices ?n ; :kind ?k } GROUP BY ?k",
     "SELECT (SUM(?n) AS ?sum) (AVG(?n) AS ?mean) { ?s KIND ?n }",
     "SELECT ?k (SUM(?n) AS ?sum) (COUNT(*) AS ?rows) { ?s KIND ?n ; :kind ?k } GROUP BY ?k",
     "SELECT ?o (SUM(?n) AS ?sum) (MAX(?o) AS ?max) { ?s KIND ?n ; :link ?o } GROUP BY ?o",

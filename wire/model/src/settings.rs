@@ -44,6 +44,10 @@ pub const OF_VALIDATION: [&str; 2] = [ALLOW_WARNINGS, SKIP_UNUSABLE];
 /// `geo:sfWithin`, compare geometries.
 pub const SPATIAL_RELATIONS: &str = "urn:beam:spatial-relations";
 
+/// The predicate of the setting with which a geometry that Beam cannot use is an error of its row,
+/// and fails no request.
+pub const SKIP_GEOMETRIES: &str = "urn:beam:skip-unusable-geometries";
+
 /// The predicate of the setting whose values are the predicates with a spatial index.
 pub const SPATIAL_INDEX: &str = "urn:beam:spatial-index";
 
@@ -142,6 +146,12 @@ pub static UNUSABLE_SKIPPED: LazyLock<Fact> = LazyLock::new(|| Fact {
 /// The fact that is present while [`SPATIAL_RELATIONS`] is on.
 static RELATIONS_ARE_SPATIAL: LazyLock<Fact> = LazyLock::new(|| Fact {
     predicate: TermId::of(&Term::Iri(SPATIAL_RELATIONS.into())),
+    ..RESERVED.union_is_on
+});
+
+/// The fact that is present while [`SKIP_GEOMETRIES`] is on.
+static GEOMETRIES_SKIPPED: LazyLock<Fact> = LazyLock::new(|| Fact {
+    predicate: TermId::of(&Term::Iri(SKIP_GEOMETRIES.into())),
     ..RESERVED.union_is_on
 });
 
@@ -351,11 +361,13 @@ pub struct QuerySettings {
     pub ruleset: Ruleset,
     /// See [`SPATIAL_RELATIONS`].
     pub has_spatial_relations: bool,
+    /// See [`SKIP_GEOMETRIES`].
+    pub skips_geometries: bool,
 }
 
 impl QuerySettings {
     /// The patterns of the settings, in the order of the fields.
-    pub fn patterns() -> [Pattern; 3] {
+    pub fn patterns() -> [Pattern; 4] {
         let Fact { subject, predicate, object, graph } = RESERVED.union_is_on;
         let union = Pattern {
             subject: Some(subject),
@@ -365,7 +377,8 @@ impl QuerySettings {
         };
         let inference = Pattern { predicate: Some(RESERVED.inference), object: None, ..union };
         let relations = Pattern { predicate: Some(RELATIONS_ARE_SPATIAL.predicate), ..union };
-        [union, inference, relations]
+        let skipping = Pattern { predicate: Some(GEOMETRIES_SKIPPED.predicate), ..union };
+        [union, inference, relations, skipping]
     }
 
     /// What the facts of those patterns say.
@@ -376,6 +389,7 @@ impl QuerySettings {
             inference: ruleset.level(),
             ruleset,
             has_spatial_relations: facts.contains(&RELATIONS_ARE_SPATIAL),
+            skips_geometries: facts.contains(&GEOMETRIES_SKIPPED),
         }
     }
 }

@@ -148,6 +148,9 @@ options! {
         13 ignorable split: Option<Split>,
         /// The api node refuses a binding whose variable the text lacks.
         14 ignorable checks_bindings: bool,
+        /// Whether geometries that cannot be used are skipped; none for the setting of the
+        /// database. Release 0.3.0 always skips them.
+        15 ignorable skips_geometries: Option<bool>,
     }
 }
 
@@ -320,6 +323,9 @@ options! {
         16 ignorable checks_bindings: bool,
         /// The reply may have [ignored keys](super::notice::Omissions::ignored_keys).
         17 ignorable reports_keys: bool,
+        /// Whether geometries that cannot be used are skipped; none for the setting of the
+        /// database. Release 0.3.0 always skips them.
+        18 ignorable skips_geometries: Option<bool>,
     }
 }
 

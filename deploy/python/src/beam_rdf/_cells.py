@@ -17,7 +17,7 @@ from urllib.parse import quote
 
 from . import _terms
 from ._errors import ProtocolError
-from ._table import Column
+from ._table import Column, Rounded
 from ._terms import IRI, XSD, BlankNode, Literal, Text
 from ._values import has_values, is_integer_type, to_term, to_value
 
@@ -172,7 +172,7 @@ def _identifier(value: object) -> str:
 
 def _digits(value: float) -> str:
     """pandas turns the integers of a column into floats if one is missing, and large ones lose digits there."""
-    if abs(value) >= _EXACT_BELOW:
+    if abs(value) >= _EXACT_BELOW or isinstance(value, Rounded):
         raise ValueError(f"{value!r} is a float that may have lost digits: read the column as str, or as pandas' Int64")
     return str(int(value))
 

@@ -122,11 +122,20 @@ def _of_series(name: Hashable, series: Any, noted: object) -> Column:
         if str(series.dtype).lower() == "float32":
             # As a double, 19.99 would be 19.989999771118164.
             values = part.to_numpy("float32", na_value=numpy.nan).astype(str).astype(float).tolist()
+            values = [_of_single(value) for value in values]
         for position in numpy.flatnonzero(part.isna().to_numpy()).tolist():
             values[position] = None
         return values
 
     return Column(name, len(series), read, _metadata(noted))
+
+
+class Rounded(float):
+    """A float32 that is so large that its neighbours are more than one apart."""
+
+
+def _of_single(value: float | None) -> float | None:
+    return Rounded(value) if value is not None and abs(value) >= 2**24 else value
 
 
 def _metadata(noted: object) -> Mapping[str, str]:
@@ -175,7 +184,8 @@ def _of_array(name: Hashable, array: Any, metadata: Mapping[str, str]) -> Column
     if pyarrow.types.is_timestamp(array.type) and array.type.tz in (None, "UTC"):
         return _of_timestamps(name, array.cast(pyarrow.timestamp(array.type.unit)), "Z" if array.type.tz else "")
     if pyarrow.types.is_float32(array.type):
-        array = array.cast("string").cast("float64")
+        doubles = array.cast("string").cast("float64")
+        return Column(name, len(array), lambda rows: [_of_single(value) for value in doubles[rows].to_pylist()], metadata)
     if pyarrow.types.is_decimal(array.type):
         return _of_decimals(name, array)
     return Column(name, len(array), lambda rows: array[rows].to_pylist(), metadata)

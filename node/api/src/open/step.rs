@@ -223,8 +223,7 @@ impl Transaction {
 
         let planning = async {
             let (update, web) = updates.parse(request, exposure, deadline).await?;
-            let choices =
-                update.choices(request.options.union_default_graph, request.options.infer);
+            let choices = update.choices(&request.options);
             let at = self
                 .version(progress, update.needs_read() || choices.need_settings(), origin)
                 .await?;

@@ -77,6 +77,7 @@ impl WholeViews for InView<'_> {
             },
             union_default_graph: asked.union_default_graph,
             infer: asked.infer,
+            skips_geometries: asked.skips_geometries,
             tenant: asked.tenant.clone(),
             bindings: asked.bindings.clone(),
             notices: asked.notices,

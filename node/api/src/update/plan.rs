@@ -159,7 +159,7 @@ impl Updates {
         let planned_by = limits.deadline.unwrap_or(deadline);
         let takes_bulks = limits.entry_facts_max.is_some();
         let source = Lookups { exposure: Some(exposure), ..source };
-        let choices = update.choices(options.union_default_graph, options.infer);
+        let choices = update.choices(options);
         let views = &self.in_view(request, exposure, &source);
         let plan = |settings: QuerySettings| {
             let planning = plan_update_in(

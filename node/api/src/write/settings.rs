@@ -4,8 +4,9 @@ use beam_wire::command::FactRef;
 use beam_wire::message::condition::Receipt;
 use beam_wire::settings::{
     ALLOW_WARNINGS, Analyzer, CONTEXT, INFERENCE, ISOLATION, Isolation, LANGUAGE_TAGS,
-    LanguageTags, ONTOLOGY_GRAPH, PREFIX, QUOTA, Ruleset, SETTINGS_GRAPH, SKIP_UNUSABLE,
-    SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE, UNION_DEFAULT_GRAPH, check_prefix, quota_of,
+    LanguageTags, ONTOLOGY_GRAPH, PREFIX, QUOTA, Ruleset, SETTINGS_GRAPH, SKIP_GEOMETRIES,
+    SKIP_UNUSABLE, SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE, UNION_DEFAULT_GRAPH, check_prefix,
+    quota_of,
 };
 use beam_wire::term::XSD;
 use beam_wire::{CallError, Code, Term};
@@ -59,7 +60,8 @@ fn check(subject: &Term, name: &str, value: &Term, is_in_settings: bool) -> Resu
 fn check_value(name: &str, value: &Term) -> Result<(), String> {
     let is_any_iri = matches!(value, Term::Iri(_));
     match name {
-        UNION_DEFAULT_GRAPH | ALLOW_WARNINGS | SKIP_UNUSABLE | SPATIAL_RELATIONS => {
+        UNION_DEFAULT_GRAPH | ALLOW_WARNINGS | SKIP_UNUSABLE | SKIP_GEOMETRIES
+        | SPATIAL_RELATIONS => {
             let boolean = |lexical: &str| Term::Literal {
                 lexical: lexical.into(),
                 datatype: format!("{XSD}boolean"),

@@ -22,6 +22,8 @@ Keys:
   ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
   allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
   skip-unusable-shapes  true: a constraint that cannot run is skipped with a warning; false by default
+  skip-unusable-geometries
+                        true: a geometry that cannot be used is skipped with a notice; false by default
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
   isolation             serializable, snapshot or read-committed: the level of open transactions that name none
   quota                 the size from which inserts are refused, such as 20GiB; none by default

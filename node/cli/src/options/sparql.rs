@@ -32,6 +32,16 @@ pub struct Visible {
         default_missing_value = "true"
     )]
     pub infer: Option<bool>,
+    /// Skip the geometries that a spatial function cannot use, instead of failing; by default the
+    /// setting of the database decides
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
+    pub skip_unusable_geometries: Option<bool>,
 }
 
 impl Visible {
@@ -40,6 +50,7 @@ impl Visible {
         Statement::new(written.complete())
             .union_default_graph(self.union_default_graph)
             .infer(self.infer)
+            .skip_unusable_geometries(self.skip_unusable_geometries)
     }
 }
 

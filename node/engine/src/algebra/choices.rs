@@ -1,10 +1,12 @@
 //! Which settings of the database the text of a request depends on.
 
 use super::parse::{Query, Update};
-use super::rewrite::relations::{names_relation, reads_relation};
+use super::rewrite::relations::{names_relation, reads_relation, uses_geometries};
+use crate::limits::unusable::Skipped;
 use crate::limits::{DefaultGraph, Limits, Settings};
 use beam_sparql::Child;
 use beam_sparql::algebra::{self, Expression, Form, Modify, Operation, Pattern};
+use beam_wire::message::request::{QueryOptions, UpdateOptions};
 use beam_wire::settings::{QuerySettings, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH};
 use oxrdf::Variable;
 
@@ -17,15 +19,20 @@ pub struct Choices {
     pub infer: Option<bool>,
     /// The request has a relation of GeoSPARQL as a predicate.
     pub names_relation: bool,
+    /// Whether it skips all geometries that it cannot use.
+    pub skips: Option<bool>,
+    /// What it skips otherwise.
+    pub skipped_anyway: Skipped,
 }
 
 impl Choices {
     /// Whether [`Choices::apply`] looks at the settings.
     pub fn need_settings(self) -> bool {
-        self.union.is_none() || self.infer != Some(false) || self.names_relation
+        let is_open = self.union.is_none() || self.skips.is_none();
+        is_open || self.infer != Some(false) || self.names_relation
     }
 
-    /// Sets the default graph, the inference and the meaning of spatial relations. A request that
+    /// Sets the default graph, the inference and what geometries mean. A request that
     /// asks for inference gets all of it, unless a level is set.
     pub fn apply(self, settings: QuerySettings, limits: Limits) -> Limits {
         let default_graph = DefaultGraph {
@@ -38,22 +45,34 @@ impl Choices {
             (_, level) => Some(level),
         };
         let spatial_relations = self.names_relation.then_some(settings.has_spatial_relations);
-        Limits {
-            settings: Settings { default_graph, inference, spatial_relations, ..limits.settings },
-            ..limits
-        }
+        let skips_all = self.skips.unwrap_or(settings.skips_geometries);
+        let skipped = if skips_all { Skipped::All } else { self.skipped_anyway };
+        let settings =
+            Settings { default_graph, inference, spatial_relations, skipped, ..limits.settings };
+        Limits { settings, ..limits }
     }
 }
 
 impl Query {
     /// The choices of its request. What makes no difference to it needs no setting.
-    pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
+    pub fn choices(&self, options: &QueryOptions) -> Choices {
+        let QueryOptions { union_default_graph: union, infer, skips_geometries, .. } = *options;
         let may_infer =
             !self.is_explicit && reads_outside(Child::Pattern(&self.algebra.pattern), is_system);
         Choices {
             union: union.or((!self.reads_default_graph()).then_some(false)),
             infer: if may_infer { infer } else { Some(false) },
             names_relation: names_relation(&self.algebra.pattern),
+            skips: if uses_geometries(&self.algebra.pattern) {
+                skips_geometries
+            } else {
+                Some(false)
+            },
+            skipped_anyway: if options.solves_update {
+                Skipped::Nothing
+            } else {
+                Skipped::IllFormed
+            },
         }
     }
 
@@ -78,7 +97,9 @@ impl Query {
 
 impl Update {
     /// As [`Query::choices`].
-    pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
+    pub fn choices(&self, options: &UpdateOptions) -> Choices {
+        let UpdateOptions { union_default_graph: union, infer, skips_geometries, .. } = *options;
+        let is_spatial = |operation: &Operation| matches!(operation, Operation::Modify(modify) if uses_geometries(&modify.pattern));
         let reads_data = |operation: &Operation| {
             matches!(
                 operation,
@@ -92,6 +113,12 @@ impl Update {
             union: union.or((!depends_on_union).then_some(false)),
             infer: if may_infer { infer } else { Some(false) },
             names_relation: self.operations.iter().any(reads_relation),
+            skips: if self.operations.iter().any(is_spatial) {
+                skips_geometries
+            } else {
+                Some(false)
+            },
+            skipped_anyway: Skipped::Nothing,
         }
     }
 

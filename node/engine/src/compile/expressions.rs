@@ -4,6 +4,7 @@ use super::Compiler;
 use super::block::Block;
 use super::formulas::Wanted;
 use super::hints::equated;
+use super::partitioning::is_for_views;
 use crate::algebra::rewrite::{Optimization, instead_of_function};
 use crate::data::site::Site;
 use crate::operators::fragment::filter_text;
@@ -350,7 +351,7 @@ impl Compiler<'_> {
             }
             return self.constant_code(term);
         }
-        uses.is_local |= function.volatility != Volatility::Immutable;
+        uses.is_local |= !is_for_views(function);
         Ok(Code::Call(Box::new(call), operands))
     }
 

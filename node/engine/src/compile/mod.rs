@@ -15,6 +15,7 @@ mod formulas;
 mod geometries;
 mod hints;
 mod inferred;
+mod linked;
 mod modifiers;
 mod nearness;
 mod partitioned;
@@ -34,6 +35,7 @@ mod vocabulary;
 
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
+use crate::algebra::rewrite::relations::{check_stored, uses_geometries};
 use crate::context::statistics::{Estimated, PatternStatistics};
 use crate::context::streams::rows_for;
 use crate::context::vocabulary::Sight;
@@ -95,8 +97,11 @@ pub struct Compiled {
 
 /// Compiles a query, and gives the context its statistics.
 pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
+    if cx.options.limits.settings.spatial_relations == Some(false) {
+        check_stored(&query.pattern)?;
+    }
     if cx.options.limits.settings.infers() {
-        cx.setup.schema = Some(Box::pin(crate::operators::inference::schema_of(cx)).await?);
+        cx.setup.schema = Some(Box::pin(linked::schema_for(cx, query)).await?);
     }
     let mut compiled = compile_with(cx, query, &[]).await?;
     let mut candidates = Vec::new();
@@ -124,7 +129,8 @@ async fn compile_with(
     candidates: &Candidates,
 ) -> Result<Compiled> {
     cx.setup.base = query.base.clone();
-    let spatial_predicates = &spatial::indexed_predicates(cx, query).await?;
+    cx.setup.uses_geometries = uses_geometries(&query.pattern);
+    let spatial_predicates = &spatial::indexed_predicates(cx).await?;
     let mut meter = cx.meter("the steps of its plan");
     let (mut compiled, mut triples) = meter
         .run(|meter| {

@@ -218,13 +218,17 @@ pub fn can_aggregate(aggregate: &Aggregate) -> bool {
         && aggregate.argument.iter().all(can_evaluate)
 }
 
+/// Whether a fragment may call a function. Views of release 0.3.0 lack those for RDF-star.
+pub(super) fn is_for_views(function: &beam_functions::Function) -> bool {
+    let is_new = matches!(function.name.as_str(), beam_functions::QUOTE | beam_functions::UNQUOTE);
+    function.volatility == Volatility::Immutable && !function.is_spatial() && !is_new
+}
+
 /// Whether an expression depends on nothing but its variables.
 fn can_evaluate(expression: &Expression) -> bool {
     let mut can = match expression {
         Expression::Exists(_) | Expression::Unknown(..) => false,
-        Expression::Call(function, _) => {
-            function.volatility == Volatility::Immutable && !function.is_spatial()
-        }
+        Expression::Call(function, _) => is_for_views(function),
         _ => true,
     };
     expression.children(&mut |child| {

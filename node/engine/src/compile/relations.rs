@@ -31,8 +31,8 @@ use oxrdf::{NamedNode, Variable};
 const DEFAULT_GEOMETRY: [&str; 2] = ["hasDefaultGeometry", "defaultGeometry"];
 /// The usual serializations.
 const USUAL: [&str; 2] = ["asWKT", "asGeoJSON"];
-/// These count only where a geometry has no other. KML and DGGS cannot be used, but so the answer
-/// has a notice of them.
+/// These count only where a geometry has no other. KML and DGGS cannot be used, but so they are
+/// not missed in silence.
 const OTHERS: [&str; 3] = ["asGML", "asKML", "asDGGS"];
 
 /// The work of looking at a pattern or a triple, in nanoseconds.

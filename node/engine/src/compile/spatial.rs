@@ -14,9 +14,6 @@ use crate::plan::{Action, Join, JoinStep, Modifier, Node, Sort, Triple};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
-use beam_functions::Function;
-use beam_sparql::Child;
-use beam_sparql::algebra::Query;
 use beam_wire::TermId;
 use beam_wire::settings::IndexDefinition;
 use std::sync::Arc;
@@ -29,13 +26,9 @@ const VICINITIES_MAX: usize = 8;
 pub(super) const VISIT_STEPS: usize = 10;
 
 /// The predicates whose spatial indexes a query may use.
-pub async fn indexed_predicates(cx: Cx<'_>, query: &Query) -> Result<Vec<TermId>> {
+pub async fn indexed_predicates(cx: Cx<'_>) -> Result<Vec<TermId>> {
     let has_indexes = cx.setup.site == Site::View || cx.setup.site.sends_fragments();
-    let has_call = || {
-        cx.options.limits.settings.compares_geometries()
-            || Child::Pattern(&query.pattern).calls(Function::is_spatial)
-    };
-    if !has_indexes || !cx.optimizes(Optimization::SpatialIndex) || !has_call() {
+    if !has_indexes || !cx.optimizes(Optimization::SpatialIndex) || !cx.setup.uses_geometries {
         return Ok(Vec::new());
     }
     let predicate = |index| {

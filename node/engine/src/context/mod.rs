@@ -171,6 +171,8 @@ pub struct Setup {
     pub(crate) statistics: PatternStatistics,
     /// No row is returned before all are found.
     pub(crate) reads_all: bool,
+    /// False if the query is known to meet no geometry.
+    pub(crate) uses_geometries: bool,
     /// The query may end after its first rows.
     pub(crate) has_limit: bool,
     /// All that the query reads is one whole named graph, from other nodes. The graph is then
@@ -240,6 +242,7 @@ impl<'a> Context<'a> {
             schema: None,
             statistics: PatternStatistics::default(),
             reads_all: false,
+            uses_geometries: true,
             has_limit: false,
             reads_one_graph: false,
             part: Part::Whole,

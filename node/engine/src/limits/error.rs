@@ -20,6 +20,12 @@ pub enum QueryError {
     /// The text is valid SPARQL that Beam doesn't support.
     #[error("{0}")]
     Unsupported(String),
+    /// A spatial function has met a value that it may not skip.
+    #[error(
+        "a spatial function cannot use {0}. Correct that value, keep it out with a pattern or a \
+         FILTER, or skip such values with the option or the setting skip-unusable-geometries"
+    )]
+    Unusable(String),
     /// The query or update exceeds a limit of [`super::Limits`].
     #[error("the query is too large: {what}; {advice}")]
     TooLarge {
@@ -135,7 +141,7 @@ impl From<QueryError> for CallError {
     fn from(e: QueryError) -> CallError {
         let message = e.to_string();
         match e {
-            QueryError::Syntax { .. } | QueryError::Invalid(_) => {
+            QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unusable(_) => {
                 CallError::never(Code::Invalid, message)
             }
             QueryError::Unsupported(_) => CallError::never(Code::Unsupported, message),

@@ -217,9 +217,11 @@ impl Budget for Meter<'_> {
         self.held.borrow().memory().max / SHORTCUT_ONE_IN
     }
 
-    fn note_unusable(&self, value: beam_functions::Unusable) {
+    fn note_unusable(&self, value: beam_functions::Unusable) -> Result<(), Stopped> {
+        self.limits.settings.skipped.check(&value).map_err(|error| self.refuse(error))?;
         if let Some(all) = &self.limits.resources.unusable {
             all.note(value);
         }
+        Ok(())
     }
 }

@@ -21,7 +21,7 @@ use rights::Rights;
 use spill::ScratchSpace;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
-use unusable::UnusableValues;
+use unusable::{Skipped, UnusableValues};
 use web::Web;
 
 /// The memory of one query, unless it is configured.
@@ -80,6 +80,8 @@ pub struct Settings {
     /// The setting `spatial-relations`. None if the request names no relation of GeoSPARQL, and for
     /// a fragment, whose api node has expanded the relations.
     pub spatial_relations: Option<bool>,
+    /// The values that its spatial functions may skip.
+    pub skipped: Skipped,
     /// How views will judge the read set of an update.
     pub conflicts: Conflicts,
 }
@@ -95,8 +97,8 @@ pub struct Resources {
     pub control: Control,
     /// The other servers that it may call.
     pub web: Option<Arc<dyn Web>>,
-    /// Where it notes the values that its spatial functions cannot use; none if its caller takes no
-    /// notice.
+    /// Where it notes the values that its spatial functions have skipped; none if its caller takes
+    /// no notice.
     pub unusable: Option<UnusableValues>,
 }
 
@@ -118,11 +120,12 @@ pub struct DefaultGraph {
 impl Settings {
     /// A transaction conflicts with a change of the settings that it has followed.
     pub(crate) fn record(&self, reads: &mut Reads) {
-        let [union, inference, relations] = QuerySettings::patterns();
+        let [union, inference, relations, skipping] = QuerySettings::patterns();
         let followed = [
             self.default_graph.is_setting.then_some(union),
             self.inference.map(|_| inference),
             self.spatial_relations.map(|_| relations),
+            (self.skipped == Skipped::All).then_some(skipping),
         ];
         followed.iter().flatten().for_each(|pattern| reads.record(pattern));
     }

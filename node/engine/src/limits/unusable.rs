@@ -1,14 +1,37 @@
-//! The values that the spatial functions of a request could not use, for the notice at the end of
-//! its answer.
+//! The values that the spatial functions of a request cannot use. They fail the request, or are
+//! counted for the notice at the end of its answer.
 //!
 //! Values are counted, and not rows: how many rows reach a function depends on the plan, and a
 //! function runs once for equal values.
 
 use super::lock;
+use crate::QueryError;
 use beam_functions::Unusable;
 use beam_wire::message::notice::{UNUSABLE_COUNT_MAX, UnusableGeometries};
 use foldhash::HashSet;
 use std::sync::{Arc, Mutex};
+
+/// Which of them only make an error of SPARQL in their row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Skipped {
+    /// In an update or a validation, which acts on the rows that are missing.
+    Nothing,
+    /// In a query: what is no geometry by the standards.
+    #[default]
+    IllFormed,
+    /// With `skip-unusable-geometries`.
+    All,
+}
+
+impl Skipped {
+    pub(crate) fn check(self, value: &Unusable) -> Result<(), QueryError> {
+        match self {
+            Skipped::All => Ok(()),
+            Skipped::IllFormed if !value.is_valid => Ok(()),
+            _ => Err(QueryError::Unusable(value.message.clone())),
+        }
+    }
+}
 
 /// What one request has met so far. Clones share that.
 #[derive(Clone, Debug, Default)]

@@ -56,6 +56,8 @@ struct Frame<'a> {
     /// The input of a step that may be given up; none unless there is a better way for a step that
     /// multiplies rows.
     watched: Option<Watched>,
+    /// The input of a step that may meet a geometry which fails the query.
+    kept_input: Option<Batch>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,
 }
@@ -63,7 +65,7 @@ struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// Rows that are no step's.
     fn of(rows: Rows<'a>, pending: Bits) -> Frame<'a> {
-        let (parts, input, scan, supply, watched, _held) = Default::default();
+        let (parts, input, scan, supply, watched, kept_input, _held) = Default::default();
         Frame {
             rows,
             parts,
@@ -74,6 +76,7 @@ impl<'a> Frame<'a> {
             scan,
             supply,
             watched,
+            kept_input,
             _held,
         }
     }
@@ -252,7 +255,14 @@ impl Join {
                     }
                     note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
                 }
-                let Some((mut batch, listed)) = cx.next_listed(&mut frame.rows).await? else {
+                let next = match cx.next_listed(&mut frame.rows).await {
+                    Err(error @ QueryError::Unusable(_)) => {
+                        *frame = self.postponed(cx, frame, &needed).ok_or(error)?;
+                        continue;
+                    }
+                    next => next?,
+                };
+                let Some((mut batch, listed)) = next else {
                     if let Some(scan) =
                         frame.scan.as_mut().filter(|scan| !scan.stretches.are_exhausted())
                     {
@@ -294,6 +304,36 @@ impl Join {
             Ok(())
         });
         rows.boxed()
+    }
+
+    /// Replaces a step that has met an unusable geometry by all steps that can run before it. So
+    /// only a row that matches the whole group fails the query, in whichever order the steps were
+    /// chosen. Returns none if there are no such steps, or the step has already returned rows.
+    fn postponed<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        frame: &mut Frame<'a>,
+        needed: &Bits,
+    ) -> Option<Frame<'a>> {
+        let (Some(batch), Some(input), 0) = (frame.kept_input.take(), &frame.input, frame.returned)
+        else {
+            return None;
+        };
+        let (mut later, mut bound) = (frame.pending.with(input.step), batch.vars());
+        let mut first = Bits::default();
+        while let Some(next) = (frame.pending.iter())
+            .find(|i| later.contains(*i) && self.steps[*i].is_ready(&bound, &later))
+        {
+            first.insert(next);
+            later = later.without(next);
+            bound |= &self.steps[next].binds;
+        }
+        if first.is_empty() {
+            return None;
+        }
+        let needed = needed | &self.mentioned_by(&later);
+        let rows = self.run_steps(cx, batch, first, &needed, Routing::Side);
+        Some(Frame { _held: frame._held.take(), ..Frame::of(rows, later) })
     }
 
     /// Begins with the scan of a range, whichever step would be chosen here.
@@ -488,6 +528,9 @@ impl Join {
             ));
         }
 
+        let may_fail = cx.setup.uses_geometries && step.triple().is_none() && !step.is_volatile();
+        let kept_input = (may_fail && !pending.is_empty()).then(|| batch.clone());
+
         let mut scan = None;
         let mut first_stretch = |whole| {
             let long =
@@ -521,7 +564,8 @@ impl Join {
             ),
             _ => self.in_batches(cx, rows, number, len, &pending),
         };
-        Ok(Frame { input, is_sole, scan, watched, _held: Some(held), ..Frame::of(rows, pending) })
+        let _held = Some(held);
+        Ok(Frame { input, is_sole, scan, watched, kept_input, _held, ..Frame::of(rows, pending) })
     }
 
     /// Gives what the step with a number returns for so many rows the size that suits the pending

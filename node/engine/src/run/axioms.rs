@@ -57,7 +57,7 @@ pub fn check_axioms(
     Box::pin(try_fn_stream(move |out| async move {
         let dataset = Dataset::of(&empty_query(graphs), &options.limits);
         let cx = &Context::new(data, options, dataset);
-        let schema = schema_of(cx).await?;
+        let schema = schema_of(cx, &BTreeSet::new()).await?;
         let mut findings = unsupported(cx).await?;
         findings.extend(equalities(cx, &schema).await?);
         findings.extend(

@@ -122,6 +122,8 @@ pub struct Schema {
     /// The subjects and objects of `owl:sameAs` that the ontology shows to be classes or
     /// properties.
     pub same: BTreeSet<[TermId; 2]>,
+    /// The ontology's graphs have more facts of `owl:sameAs` than it holds.
+    pub lacks_links: bool,
     /// All of the above, for the reasoner.
     pub rules: Rules,
     pub provenance: Provenance,

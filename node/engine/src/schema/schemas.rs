@@ -47,6 +47,8 @@ pub struct Caller {
     pub database: DatabaseId,
     pub level: Ruleset,
     pub readable: Graphs,
+    /// The further terms whose facts of `owl:sameAs` count.
+    pub linked: std::collections::BTreeSet<beam_wire::TermId>,
 }
 
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 //! compares those with an index.
 
 use crate::testing::{Memory, answer_within, parse_query, rows};
-use crate::{Limits, QueryError, Resources, UnusableValues};
+use crate::{Limits, QueryError, Resources, Settings, Skipped, UnusableValues};
 use oxrdf::{GraphName, Literal, NamedNode, Quad, Term};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -34,13 +34,14 @@ fn rows_within(query: &str, facts: &Memory, limits: Limits) -> Result<String, Qu
         .join(", "))
 }
 
-/// The rows, and the number of values in the notice with its example.
+/// The rows without all that cannot be used, and the count and the example of the notice.
 fn noticed(query: &str, facts: &Memory) -> (String, Option<(u64, String)>) {
     let unusable = UnusableValues::default();
     let rows = rows_within(
         query,
         facts,
         Limits {
+            settings: Settings { skipped: Skipped::All, ..Settings::default() },
             resources: Resources { unusable: Some(unusable.clone()), ..Resources::default() },
             ..Limits::default()
         },
@@ -50,7 +51,7 @@ fn noticed(query: &str, facts: &Memory) -> (String, Option<(u64, String)>) {
 }
 
 #[test]
-fn a_value_that_cannot_be_used_drops_its_row_with_a_notice() {
+fn a_value_that_cannot_be_used_fails_the_query_or_is_skipped_with_a_notice() {
     let centre = "'POINT(1 1)'^^geo:wktLiteral";
     let long_and_open = format!("POLYGON((0 0,1 0,1 1,0 1)){}", " ".repeat(5000));
     for (datatype, text, reason) in [
@@ -87,8 +88,15 @@ fn a_value_that_cannot_be_used_drops_its_row_with_a_notice() {
             (":point :shape ?own FILTER(geof:metricDistance(?own, ?shape) < 9)".into(), "point"),
             ("BIND(geof:metricArea(?shape) AS ?area) FILTER(!BOUND(?area))".into(), "odd, twin"),
         ] {
-            let (rows, notice) =
-                noticed(&format!("SELECT ?s {{ ?s :shape ?shape . {rest} }} ORDER BY ?s"), &facts);
+            let query = format!("SELECT ?s {{ ?s :shape ?shape . {rest} }} ORDER BY ?s");
+            let is_ill_formed = ["invalid WKT", "not closed", "is no geometry"]
+                .iter()
+                .any(|words| reason.contains(words));
+            match answer_to(&query, &facts) {
+                Ok(rows) => assert!(is_ill_formed && rows == expected, "{text:.50} {rest}"),
+                Err(error) => assert!(!is_ill_formed && error.to_string().contains(reason)),
+            }
+            let (rows, notice) = noticed(&query, &facts);
             assert_eq!(rows, expected, "{rest}");
             assert!(
                 matches!(&notice, Some((1, example)) if example.contains(reason)),

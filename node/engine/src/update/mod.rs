@@ -27,6 +27,7 @@ mod edits;
 mod effect;
 mod fact_map;
 mod load;
+mod quoted;
 mod solutions;
 mod streamed;
 mod surviving_triples;
@@ -43,7 +44,7 @@ use crate::algebra::choices::{follows_inference, follows_union};
 use crate::algebra::parse::Update;
 use crate::algebra::parse::all_graphs::{is_all_graphs, is_in_all_graphs};
 use crate::algebra::rewrite::is_transfer;
-use crate::algebra::rewrite::relations::names_relation;
+use crate::algebra::rewrite::relations::{check_stored, names_relation, uses_geometries};
 use crate::data::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use crate::data::restricted::Restricted;
 use crate::data::source::{BATCH_MAX, Source};
@@ -54,6 +55,7 @@ use crate::limits::reads::Reads;
 use crate::limits::rights::{graph_name, includes};
 use answer::Answer;
 use beam_rdf::read::Quad;
+use beam_rdf::star;
 use beam_sparql::algebra::{Graphs, Modify, Operation, Quads};
 use beam_wire::command::{CLEARS_MAX, FactRef, Transact};
 use beam_wire::env::{Env, Size};
@@ -198,6 +200,8 @@ struct Plan<'p> {
     expected_gone: Vec<Pattern>,
     /// The inserts of this update, if they must be told from those of earlier steps.
     own_inserts: Option<BTreeSet<Fact>>,
+    /// The current update is SPARQL-star.
+    is_star: bool,
 }
 
 type ChangedGraphs = BTreeSet<In>;
@@ -225,11 +229,13 @@ impl<'p> Plan<'p> {
             written,
             expected_gone: Vec::new(),
             own_inserts: None,
+            is_star: false,
         }
     }
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
         self.begin_expecting(update);
+        self.is_star = update.is_star;
         let mut data_blanks = Blanks::new();
         let mut operations = update.operations.iter().enumerate();
         while let Some((position, operation)) = operations.next() {
@@ -282,6 +288,12 @@ impl<'p> Plan<'p> {
             }
             Operation::Modify(modify) => {
                 self.check_settings(modify).await?;
+                if self.limits.settings.spatial_relations == Some(false) {
+                    check_stored(&modify.pattern)?;
+                }
+                if let Some(modify) = Box::pin(self.without_links(modify)).await? {
+                    return self.modify(None, &modify).await;
+                }
                 let compares =
                     self.limits.settings.compares_geometries() && names_relation(&modify.pattern);
                 let map = if compares {
@@ -303,7 +315,7 @@ impl<'p> Plan<'p> {
                             None => self.map_facts(map).await,
                         }
                     }
-                    _ => self.modify(update, position, modify).await,
+                    _ => self.modify(Some((update, position)), modify).await,
                 }
             }
             Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
@@ -344,6 +356,10 @@ impl<'p> Plan<'p> {
             && names_relation(&modify.pattern)
         {
             "spatial-relations"
+        } else if before.skips_geometries != now.skips_geometries
+            && uses_geometries(&modify.pattern)
+        {
+            "skip-unusable-geometries"
         } else {
             return Ok(());
         };
@@ -403,19 +419,25 @@ impl<'p> Plan<'p> {
                     .await?;
                 // The other annotations of a quoted triple still need its link.
                 let stays = change == Change::Delete && triple.quoted().is_some();
-                let Some([subject, predicate, object]) = terms.filter(|_| !stays) else { continue };
-                let mut id = |term| keep(&mut self.planned, &self.meter, term);
-                let fact = Fact {
-                    subject: id(subject)?,
-                    predicate: id(predicate)?,
-                    object: id(object)?,
-                    graph,
+                let (Some(terms), false) = (terms, stays) else { continue };
+                let links = match change {
+                    Change::Insert if self.is_star => terms.iter().flat_map(star::links).collect(),
+                    _ => Vec::new(),
                 };
-                if deletes_without_graph {
-                    self.expect_gone(&fact)?;
+                for [subject, predicate, object] in [terms].into_iter().chain(links) {
+                    let mut id = |term| keep(&mut self.planned, &self.meter, term);
+                    let fact = Fact {
+                        subject: id(subject)?,
+                        predicate: id(predicate)?,
+                        object: id(object)?,
+                        graph,
+                    };
+                    if deletes_without_graph {
+                        self.expect_gone(&fact)?;
+                    }
+                    facts.push(fact);
+                    self.meter.take(FACT_BYTES)?;
                 }
-                facts.push(fact);
-                self.meter.take(FACT_BYTES)?;
             }
         }
         Ok(facts)
@@ -454,10 +476,10 @@ impl<'p> Plan<'p> {
         Ok(())
     }
 
+    /// `written` is the update that has the operation as a text, and its position there.
     async fn modify(
         &mut self,
-        update: &Update,
-        position: usize,
+        written: Option<(&Update, usize)>,
         modify: &Modify,
     ) -> Result<(), QueryError> {
         self.prepare_to_read(Pattern {
@@ -468,7 +490,7 @@ impl<'p> Plan<'p> {
         })
         .await?;
         let columns: HashMap<_, _> = solutions::columns(modify).into_iter().zip(0..).collect();
-        let Answer { rows, .. } = self.solutions(update, position, modify).await?;
+        let Answer { rows, .. } = self.solutions(written, modify).await?;
 
         // Every solution's deletes come before any solution's inserts.
         let mut inserts = vec![];

@@ -121,16 +121,16 @@ fn has_blank(triple: &TriplePattern) -> bool {
 }
 
 impl Plan<'_> {
-    /// The rows of the operation at a position of an update. What they depend on is added to the
-    /// read set.
+    /// The rows of an operation, which may be written at a position of an update. What they depend
+    /// on is added to the read set.
     pub(super) async fn solutions(
         &mut self,
-        update: &Update,
-        position: usize,
+        written: Option<(&Update, usize)>,
         modify: &Modify,
     ) -> Result<Answer> {
-        let may_try = !update.calls_out && self.discarded < DISCARDED_MAX;
-        if may_try
+        if let Some((update, position)) = written
+            && !update.calls_out
+            && self.discarded < DISCARDED_MAX
             && let Some(outcome) = Box::pin(self.without_changes(update, position, modify)).await
         {
             // A rewrite may have given other names to its variables in the text by itself.
@@ -144,7 +144,7 @@ impl Plan<'_> {
                 }
                 Ok(_) => self.discarded += 1,
                 // With the changes, the rows may be fewer.
-                Err(error) if !self.planned.is_empty() && is_too_large(&error) => {
+                Err(error) if !self.planned.is_empty() && is_caused_by_rows(&error) => {
                     self.discarded += 1
                 }
                 Err(error) => return Err(error),
@@ -201,6 +201,8 @@ enum Facts {
     Changed,
 }
 
-fn is_too_large(error: &QueryError) -> bool {
-    matches!(CallError::from(error.clone()).code, Code::QueryTooLarge | Code::TooLarge)
+/// A geometry that cannot be used is invalid.
+fn is_caused_by_rows(error: &QueryError) -> bool {
+    let code = CallError::from(error.clone()).code;
+    matches!(code, Code::QueryTooLarge | Code::TooLarge | Code::Invalid)
 }

@@ -60,6 +60,9 @@ pub fn cast<'a>(cell: &Cell<'a>, datatype: &str, budget: &dyn Budget) -> Result<
     budget
         .work(cell.simple().map_or(0, |text| text.len().min(DIGITS_MAX as usize) * DIGIT_STEPS))?;
     let name = &datatype[XSD.len()..];
+    if let Some(text) = cell.simple() {
+        crate::values::check_lexical(text.trim_matches(XML_SPACES), datatype)?;
+    }
     match name {
         "string" => copied(&to_text(cell)?, budget),
         "anyURI" => match cell.term() {

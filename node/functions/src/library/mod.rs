@@ -34,6 +34,7 @@ mod numbers;
 pub mod patterns;
 pub mod rewrite;
 pub mod spatial;
+pub(crate) mod star;
 mod terms;
 pub mod texts;
 mod times;

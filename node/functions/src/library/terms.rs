@@ -1,12 +1,12 @@
 //! Functions that test terms, take them apart, and make them.
 
-use super::plain;
 use super::texts::{copied, simple};
+use super::{plain, star};
 use crate::Name::{Iri, Keyword};
 use crate::Volatility::{Stable, Volatile};
 use crate::budget::{Budget, Context, Error, OrTypeError, TRIPLE_DEPTH_MAX, chunks, reserve_term};
 use crate::function::Function;
-use crate::values::{Cell, Value, term_bytes};
+use crate::values::{Cell, Value, check_served, term_bytes, too_many_digits};
 use oxrdf::vocab::rdf;
 use oxrdf::{
     BaseDirection, BlankNode, Literal, LiteralRef, NamedNode, NamedOrBlankNode, Term, TermRef,
@@ -24,7 +24,8 @@ pub static FUNCTIONS: &[Function] = &[
         Ok(a[0].term().is_none_or(|term| term.is_literal()).into())
     }),
     plain(Keyword("isNUMERIC"), 1..=1, KIND, |a, _| {
-        Ok(matches!(a[0].value().as_deref(), Some(Value::Number(_))).into())
+        let is_long = || check_served(&a[0]) == Err(too_many_digits());
+        Ok((matches!(a[0].value().as_deref(), Some(Value::Number(_))) || is_long()).into())
     }),
     plain(Keyword("isTRIPLE"), 1..=1, KIND, |a, _| Ok(triple_of(&a[0]).is_ok().into())),
     plain(Keyword("hasLANG"), 1..=1, HAS, |a, _| {
@@ -65,6 +66,13 @@ pub static FUNCTIONS: &[Function] = &[
         1..=1,
         "a language tag in the case that RFC 5646 recommends, such as en-GB",
         usual_case,
+    ),
+    plain(Iri(star::QUOTE), 1..=1, "the reifier that a triple term has in RDF-star", star::quote),
+    plain(
+        Iri(star::UNQUOTE),
+        1..=1,
+        "the triple term of such a reifier; any other term stays as it is",
+        star::unquote,
     ),
     plain(Keyword("STRDT"), 2..=2, "the literal with this text and datatype", typed),
     plain(Keyword("STRLANG"), 2..=2, "the literal with this text and language", tagged),

@@ -113,7 +113,10 @@ fn work_is_linear_in_the_text() {
         calls.into_iter().map(|(name, arguments)| {
             let cx = Counter::new();
             assert!(
-                matches!(call(function(name), &arguments, true, &cx), Ok(_) | Err(Error::Type)),
+                matches!(
+                    call(function(name), &arguments, true, &cx),
+                    Ok(_) | Err(Error::Type | Error::TooLarge(_))
+                ),
                 "{name}"
             );
             (name, cx.steps.get())

@@ -184,10 +184,11 @@ fn kernels_equal_their_plain_forms() {
 #[test]
 fn a_list_has_the_result_of_comparing_with_each_constant() {
     let random = &mut StdRng::seed_from_u64(3);
+    let is_served = |term: &&Term| crate::values::check_served(&cell(term)).is_ok();
     for round in 0..1500 {
-        let constants: Vec<Term> = TERMS.sample(random, round % 9).cloned().collect();
+        let constants = Vec::from_iter(TERMS.sample(random, round % 9).filter(is_served).cloned());
         let list = List::new(constants.clone(), &Unlimited).unwrap();
-        for operand in TERMS.iter() {
+        for operand in TERMS.iter().filter(is_served) {
             let equal = |constant| {
                 binary(Operator::Equal, cell(operand), cell(constant), &Unlimited).ok()?.truth()
             };

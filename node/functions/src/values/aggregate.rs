@@ -93,6 +93,9 @@ impl Accumulator {
     /// an error, nothing has been added.
     pub fn accumulate(&mut self, element: Term, budget: &dyn Budget) -> Result<(), Error> {
         budget.work(Cell::Borrowed(element.as_ref()).steps())?;
+        if !matches!(self.0, State::Concat(_) | State::Spatial(_)) {
+            super::check_served(&Cell::Borrowed(element.as_ref()))?;
+        }
         let added = match &mut self.0 {
             State::Sum(sum) | State::PartialSum(sum) | State::Average(sum) => {
                 sum.add(&element, budget)

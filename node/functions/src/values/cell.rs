@@ -108,6 +108,12 @@ impl<'a> Cell<'a> {
         self.is_true()
     }
 
+    /// The same, or why there is none.
+    #[inline]
+    pub fn condition(self) -> Result<bool, crate::Error> {
+        self.is_true().ok_or_else(|| super::no_result([&self]))
+    }
+
     #[inline]
     pub(crate) fn is_true(&self) -> Option<bool> {
         if let Cell::Boolean(value) = self {

@@ -70,6 +70,7 @@ impl List {
     fn insert(&mut self, constant: Term, budget: &dyn Budget) -> Result<(), Error> {
         budget.reserve(CONSTANT_BYTES + term_bytes(constant.as_ref()))?;
         budget.work(3 * (LOOKUP_STEPS + Cell::Borrowed(constant.as_ref()).steps()))?;
+        super::check_served(&Cell::Borrowed(constant.as_ref()))?;
         if let Term::Literal(literal) = &constant {
             self.has_typed |= literal.language().is_none();
             self.has_unknown |= is_unknown(literal.as_ref());
@@ -111,6 +112,7 @@ impl List {
             let found = self.contains_value(&value, operand).or_type_error()?;
             return (found || !self.has_unknown).then_some(found).or_type_error();
         }
+        super::check_served(operand)?;
         let term = operand.term().or_type_error()?;
         budget.reserve(term_bytes(term))?;
         let is_comparable = match term {

@@ -2,6 +2,7 @@
 
 use super::cell::Cell;
 use super::compare::{equal, ordered};
+use super::limits::{no_result, too_many_digits};
 use super::value::Value;
 use crate::budget::{Budget, Error, OrTypeError};
 use std::cmp::Ordering;
@@ -48,12 +49,26 @@ pub fn binary<'a>(
         Operator::Multiply => compute(i64::checked_mul),
         Operator::Divide => general(),
     };
-    result.or_type_error()
+    result.ok_or_else(|| match (a.value(), b.value()) {
+        (Some(a), Some(b)) => failure(operator, &a, &b),
+        _ => no_result([&a, &b]),
+    })
+}
+
+/// Why an operator has no result for two values.
+#[cold]
+pub fn failure(operator: Operator, a: &Value, b: &Value) -> Error {
+    match (a, b) {
+        (Value::Number(_), Value::Number(b)) if operator != Operator::Divide || b.is_true() => {
+            too_many_digits()
+        }
+        _ => Error::Type,
+    }
 }
 
 /// `+` before a number or a duration.
 pub fn plus<'a>(a: Cell<'_>) -> Result<Cell<'a>, Error> {
-    match a.value().or_type_error()?.into_owned() {
+    match a.value().ok_or_else(|| no_result([&a]))?.into_owned() {
         value @ (Value::Number(_) | Value::Duration(_)) => Ok(value.into()),
         _ => Err(Error::Type),
     }
@@ -61,7 +76,7 @@ pub fn plus<'a>(a: Cell<'_>) -> Result<Cell<'a>, Error> {
 
 /// `-` before a number or a duration.
 pub fn minus<'a>(a: Cell<'_>) -> Result<Cell<'a>, Error> {
-    match a.value().or_type_error()?.into_owned() {
+    match a.value().ok_or_else(|| no_result([&a]))?.into_owned() {
         Value::Number(number) => Ok(number.negative().into()),
         Value::Duration(duration) => {
             Ok(Value::Duration(duration.negative().or_type_error()?).into())

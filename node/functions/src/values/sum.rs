@@ -6,7 +6,7 @@
 
 use super::float_sum::{FloatSum, Width};
 use super::number::{Exact, Number};
-use super::operator::{Operator, arithmetic};
+use super::operator::{Operator, arithmetic, failure};
 use super::value::Value;
 use crate::budget::{Budget, Error, OrTypeError};
 use num_bigint::BigInt;
@@ -36,7 +36,8 @@ impl Sum {
         budget.work(self.total.as_ref().map_or(0, Value::steps))?;
         self.total = Some(match &self.total {
             None => value,
-            Some(total) => arithmetic(Operator::Add, total, &value).or_type_error()?,
+            Some(total) => arithmetic(Operator::Add, total, &value)
+                .ok_or_else(|| failure(Operator::Add, total, &value))?,
         });
         if let Some((width, number)) = floats {
             let (own, sum) = self.floats.get_or_insert_with(|| (width, Dyadic::default()));

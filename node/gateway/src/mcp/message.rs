@@ -178,11 +178,17 @@ fn check_header(headers: &HeaderMap, name: &str, expected: &str) -> Result<(), F
     }
 }
 
+/// How Beam names itself.
+pub fn server() -> Value {
+    json!({ "name": "beam", "title": "Beam", "version": env!("CARGO_PKG_VERSION") })
+}
+
 impl Reply {
     /// The response with a result, which is an object.
     pub fn result(&self, mut result: Value) -> Result<Response, Problem> {
         if self.era == Era::Stateless {
             result["resultType"] = "complete".into();
+            result["_meta"]["io.modelcontextprotocol/serverInfo"] = server();
         }
         let document = format!("{{\"jsonrpc\":\"2.0\",\"id\":{},\"result\":{result}}}\n", self.id);
         self.coding.respond("application/json", document.into_bytes())

@@ -1,6 +1,6 @@
 //! Reads a request to `/mcp`, and answers its method.
 
-use super::message::{Era, Fault, HANDSHAKE_REVISIONS, Message, REVISION, Reply};
+use super::message::{Era, Fault, HANDSHAKE_REVISIONS, Message, REVISION, Reply, server};
 use super::tools;
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty};
 use crate::http::encoding::Coding;
@@ -59,7 +59,7 @@ pub(crate) async fn serve(
     match method.as_str() {
         "server/discover" => reply.result(cacheable(discovery())),
         "initialize" => initialize(&parameters["protocolVersion"], &reply),
-        "ping" => reply.result(json!({})),
+        "ping" if reply.era == Era::Handshake => reply.result(json!({})),
         "tools/list" => {
             let list = json!({ "tools": tools::list(&exchange.caller, mcp) });
             reply.result(if reply.era == Era::Stateless { cacheable(list) } else { list })
@@ -99,7 +99,6 @@ fn discovery() -> Value {
         "supportedVersions": [REVISION],
         "capabilities": { "tools": {} },
         "instructions": INSTRUCTIONS,
-        "_meta": { "io.modelcontextprotocol/serverInfo": server() },
     })
 }
 
@@ -120,10 +119,6 @@ fn initialize(wanted: &Value, reply: &Reply) -> Result<Response, Problem> {
         "instructions": INSTRUCTIONS,
         "serverInfo": server(),
     }))
-}
-
-fn server() -> Value {
-    json!({ "name": "beam", "title": "Beam", "version": env!("CARGO_PKG_VERSION") })
 }
 
 fn cacheable(mut result: Value) -> Value {

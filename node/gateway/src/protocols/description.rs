@@ -11,7 +11,9 @@ use beam_wire::{Position, Term};
 
 const SD: &str = "http://www.w3.org/ns/sparql-service-description#";
 const RDF_TYPE: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#type";
-const LANGUAGES: [&str; 3] = ["SPARQL10Query", "SPARQL11Query", "SPARQL11Update"];
+const LANGUAGES: [&str; 5] =
+    ["SPARQL10Query", "SPARQL11Query", "SPARQL11Update", "SPARQLQuery", "SPARQLUpdate"];
+const VERSIONS: [&str; 4] = ["1.0", "1.1", "1.2-basic", "1.2"];
 const ROW_FORMATS: [&str; 4] =
     ["SPARQL_Results_JSON", "SPARQL_Results_XML", "SPARQL_Results_CSV", "SPARQL_Results_TSV"];
 const RDF_FORMATS: [&str; 6] = ["Turtle", "N-Triples", "N-Quads", "TriG", "RDF_XML", "JSON-LD"];
@@ -26,6 +28,8 @@ pub async fn respond(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let mut properties =
         vec![(RDF_TYPE.to_owned(), sd("Service")), (sd("endpoint"), endpoint.to_owned())];
     properties.extend(LANGUAGES.map(|language| (sd("supportedLanguage"), sd(language))));
+    let version_iri = |name| format!("http://www.w3.org/ns/sparql#version-{name}");
+    properties.extend(VERSIONS.map(|name| (sd("supportedVersion"), version_iri(name))));
     let formats = ROW_FORMATS.iter().chain(&RDF_FORMATS);
     properties.extend(
         formats.map(|name| (sd("resultFormat"), format!("http://www.w3.org/ns/formats/{name}"))),

@@ -300,7 +300,8 @@ pub async fn run_query(
     let text = statement.sparql.as_str();
     let may_be_cached =
         text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
-    let choices = (statement.options.union_default_graph, statement.options.infer);
+    let options = &statement.options;
+    let choices = (options.union_default_graph, options.infer, statement.skips_unusable_geometries);
     let asked = (
         text,
         &statement.scope.dataset,
@@ -446,11 +447,10 @@ pub fn statement(
     let is_lenient = exchange.peer() == Some(Peer::Rdf4j) && request == Request::Query;
     let allows_unused = exchange.parameters.switch("allow-unused-bindings")?.unwrap_or(is_lenient);
 
-    let has_triples = text.contains("<<") || text.contains("{|");
     let dialect = Dialect {
         peer: exchange.peer(),
         has_prefixes: rdf4j::serves(exchange),
-        is_star: has_triples && crate::pipeline::upload::is_rdf_star(exchange)?,
+        is_star: crate::pipeline::upload::is_rdf_star(exchange)?,
         has_usual_case: false,
     };
     let text = if is_own_statement(text) { text.into() } else { dialect.mark(text) };
@@ -461,6 +461,7 @@ pub fn statement(
     Ok(statement
         .allow_unused_bindings(allows_unused)
         .infer(infers)
+        .skip_unusable_geometries(exchange.parameters.switch("skip-unusable-geometries")?)
         .union_default_graph(is_union)
         .delete_from_all_graphs(deletes_from_all))
 }

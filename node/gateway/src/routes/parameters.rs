@@ -19,8 +19,15 @@ pub const VERSION: Names = &["at", "max-age"];
 pub const FORMAT: Names = &["format", "output", "notice"];
 
 /// Queries and updates share these.
-const TEXT: Names =
-    &["$", "allow-unused-bindings", "union-default-graph", "infer", "reasoning", "rdf-star"];
+const TEXT: Names = &[
+    "$",
+    "allow-unused-bindings",
+    "union-default-graph",
+    "infer",
+    "reasoning",
+    "rdf-star",
+    "skip-unusable-geometries",
+];
 const QUERY_ALONE: Names = &["query", "default-graph-uri", "named-graph-uri"];
 const UPDATE_ALONE: Names =
     &["update", "using-graph-uri", "using-named-graph-uri", "delete-from-all-graphs"];

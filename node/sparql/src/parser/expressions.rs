@@ -155,7 +155,7 @@ impl<'t> Parser<'t> {
     fn operand(&mut self) -> Read<Expression> {
         match self.next.kind {
             Kind::Sign if self.is("(") => self.parenthesized(),
-            Kind::Sign if self.is("<<(") => self.triple_expression(),
+            Kind::Sign if self.is_one_of(&["<<(", "<<"]) => self.triple_expression(),
             Kind::Variable => self.used_variable(),
             Kind::Iri if self.begins_stored_blank() => Ok(Expression::Variable(self.variable()?)),
             Kind::Iri | Kind::Name => {
@@ -180,8 +180,12 @@ impl<'t> Parser<'t> {
         Ok(Expression::Variable(self.variable()?))
     }
 
-    /// Reads `<<( s p o )>>`, which stands for TRIPLE.
+    /// Reads `<<( s p o )>>` or a quoted triple, which stand for TRIPLE.
     fn triple_expression(&mut self) -> Read<Expression> {
+        let is_quoted = self.is("<<");
+        if is_quoted {
+            self.check_star()?;
+        }
         let open = self.open()?;
         self.no_value_as_subject()?;
         let subject = self.triple_part("a subject")?;
@@ -190,15 +194,19 @@ impl<'t> Parser<'t> {
             _ => Expression::Iri(self.property_iri()?),
         };
         let object = self.triple_part("an object")?;
-        self.close(open, ")>>")?;
-        Ok(Expression::call("TRIPLE", vec![subject, predicate, object]))
+        self.close(open, if is_quoted { ">>" } else { ")>>" })?;
+        let parts = vec![subject, predicate, object];
+        Ok(match is_quoted {
+            true => self.dialect_call("TRIPLE", parts),
+            false => Expression::call("TRIPLE", parts),
+        })
     }
 
     fn triple_part(&mut self, role: &str) -> Read<Expression> {
         match self.next.kind {
             Kind::Variable => self.used_variable(),
             Kind::Iri | Kind::Name => Ok(Expression::Iri(self.iri(role)?)),
-            Kind::Sign if self.is("<<(") => self.triple_expression(),
+            Kind::Sign if self.is_one_of(&["<<(", "<<"]) => self.triple_expression(),
             _ => Ok(Expression::Literal(self.literal(role)?)),
         }
     }
@@ -287,6 +295,9 @@ impl<'t> Parser<'t> {
             return self.end_aggregate(first, outer, aggregate);
         }
         let arguments = self.rest_of_arguments(open)?;
+        if let Some(keyword) = self.alias(iri.as_str(), arguments.len()) {
+            return Ok(self.dialect_call(keyword, arguments));
+        }
         Ok(match beam_functions::by_iri(iri.as_str()) {
             Some(function) if function.arity.contains(&arguments.len()) => {
                 Expression::Call(function, arguments)
@@ -334,7 +345,7 @@ impl<'t> Parser<'t> {
             self.options.budget.work(self.clause.used.len() - used)?;
             self.clause.used[used..].iter_mut().for_each(|variable| variable.is_guarded = true);
         }
-        Ok(Expression::Call(function, arguments))
+        Ok(self.dialect_call(name, arguments))
     }
 
     /// A word that is no function.

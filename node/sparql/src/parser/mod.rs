@@ -14,6 +14,7 @@ mod queries;
 mod scope;
 mod select;
 mod service;
+mod star;
 mod terms;
 mod triples;
 mod updates;
@@ -28,11 +29,13 @@ use oxiri::Iri;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+pub use star::has_reifier_prefix;
+
 /// How deep brackets of all kinds, and `!`, may nest. Sub-selects and `FILTER(EXISTS { … })` take
 /// two brackets for each level, and 256 such levels fit with room to spare.
 pub const DEPTH_MAX: usize = 600;
 
-/// After `VERSION` with this string, the templates of an update are SPARQL-star: `<< … >>` and
+/// After `VERSION` with this string, a text is SPARQL-star: `<< … >>` and
 /// `{| … |}` without `~` stand for the one reifier of their triple. See
 /// [`TermPattern::is_quoted`](crate::algebra::TermPattern::is_quoted).
 pub const STAR_VERSION: &str = "rdf-star";

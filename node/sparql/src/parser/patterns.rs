@@ -181,7 +181,16 @@ impl<'t> Parser<'t> {
             return Err(self.wrong("BIND has parentheses: BIND(?x + 1 AS ?y)"));
         }
         let open = self.open()?;
+        if self.begins_quoted_pattern() {
+            let pattern = self.quoted_pattern()?;
+            return self.end_of_bind(open).map(pattern);
+        }
         let expression = self.expression()?;
+        Ok(Element::Bind(self.end_of_bind(open)?, expression))
+    }
+
+    /// Reads `AS ?x)`.
+    fn end_of_bind(&mut self, open: Token<'t>) -> Read<Variable> {
         if !self.take_word("AS")? {
             return Err(self.unexpected("AS, as in BIND(?x + 1 AS ?y),"));
         }
@@ -194,7 +203,7 @@ impl<'t> Parser<'t> {
         }
         let variable = self.bound_variable()?;
         self.close(open, ")")?;
-        Ok(Element::Bind(variable, expression))
+        Ok(variable)
     }
 
     /// Reads what follows VALUES.
@@ -263,12 +272,13 @@ impl<'t> Parser<'t> {
         Ok(())
     }
 
-    fn value(&mut self) -> Read<Option<Term>> {
+    pub(super) fn value(&mut self) -> Read<Option<Term>> {
         match self.next.kind {
             Kind::Word if self.is_word("UNDEF") => self.advance().map(|_| None),
             Kind::Sign if self.is(",") => {
                 Err(self.wrong("values are separated by spaces: remove the comma"))
             }
+            Kind::Sign if self.is("<<") => self.quoted_value().map(Some),
             Kind::Iri if self.begins_stored_blank() => {
                 Ok(Some(BlankNode::new_unchecked(self.variable()?.into_string()).into()))
             }

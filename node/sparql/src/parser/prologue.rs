@@ -41,8 +41,7 @@ impl<'t> Parser<'t> {
                 if self.next.kind != Kind::String || is_long {
                     return Err(self.wrong("the version of SPARQL is a string: VERSION \"1.2\""));
                 }
-                let version = self.advance()?.text;
-                self.is_star = &version[1..version.len() - 1] == STAR_VERSION;
+                self.version()?;
             } else if words::is_one_of(self.next.text, &["@prefix", "@base"]) {
                 let keyword = self.next.text[1..].to_ascii_uppercase();
                 let advice = format!("SPARQL has {keyword}, without `@` before and `.` after it");
@@ -58,6 +57,24 @@ impl<'t> Parser<'t> {
                 return Err(self.wrong(message));
             }
         }
+    }
+
+    fn version(&mut self) -> Read {
+        let token = self.advance()?;
+        match &token.text[1..token.text.len() - 1] {
+            STAR_VERSION => self.is_star = true,
+            "1.0" | "1.1" | "1.2" | "1.2-basic" => self.is_star = false,
+            // A text that has passed two gateways has the marks of both.
+            mark if mark.starts_with("beam:") => {}
+            other => {
+                return Err(token.wrong(format!(
+                    "Beam does not know the version \"{}\" of SPARQL: write \"1.1\", \"1.2\" or \
+                     \"{STAR_VERSION}\"",
+                    short(other)
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn prefix(&mut self) -> Read {

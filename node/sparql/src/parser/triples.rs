@@ -340,7 +340,7 @@ impl Parser<'_> {
     }
 
     /// Reads `<< s p o ~ reifier >>`, which stands for its reifier, or else a term.
-    fn reified_or_term(&mut self, role: &str) -> Read<TermPattern> {
+    pub(super) fn reified_or_term(&mut self, role: &str) -> Read<TermPattern> {
         if !self.is("<<") {
             return self.term(role);
         }

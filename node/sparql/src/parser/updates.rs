@@ -30,12 +30,13 @@ impl Parser<'_> {
     pub(super) fn update(&mut self) -> Read<Update> {
         let mut operations = Vec::new();
         let mut places = Vec::new();
+        let mut is_star = false;
         loop {
             let prologue = self.text.len() - self.next.at;
             self.prologue()?;
             let start = self.text.len() - self.next.at;
             if self.next.kind == Kind::End {
-                return Ok(Update { operations, places });
+                return Ok(Update { operations, places, is_star });
             }
             let Some(keyword) = self.word_of(&UPDATES) else {
                 return Err(self.no_request(&UPDATES));
@@ -44,6 +45,7 @@ impl Parser<'_> {
             self.labels.owner = self.end;
             self.labels.in_patterns = HashMap::new();
             self.scope.clear();
+            is_star |= self.is_star;
             let silent = self.is_word("SILENT");
             let operation = self.operation(keyword)?;
             if let Some(graphs) = required_source(&operation) {

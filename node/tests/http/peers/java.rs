@@ -51,6 +51,22 @@ fn jenas_client_for_fuseki_does_its_jobs_as_with_fuseki() {
     assert!(own.lines().count() == expected.lines().count() && own.lines().count() > 40, "{own}");
 }
 
+#[test]
+#[ignore = ".ci/long clients"]
+fn updates_with_quoted_triples_agree_with_rdf4j() {
+    let home = Home::small();
+    let beam = home.dev();
+    let libraries =
+        std::env::var("BEAM_RDF4J_5").expect("tests/clients/install.sh sets BEAM_RDF4J_5");
+    let report = output_of(
+        Command::new("java")
+            .args(["-XX:TieredStopAtLevel=1", "-cp", &libraries])
+            .arg(source("tests/clients/Rdf4jStar.java"))
+            .args([&beam.url, "150"]),
+    );
+    assert!(report.trim().parse().is_ok_and(|rows: usize| rows > 10_000), "{report:.6000}");
+}
+
 /// The manual gives the reason for each test that fails.
 #[test]
 #[ignore = ".ci/long clients"]

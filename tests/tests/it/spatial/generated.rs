@@ -42,8 +42,10 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
         let plain = admin.database("plain");
         let write_both =
             async |sparql: &str| write(&plain, sparql).await.and(write(&admin, sparql).await);
-        plain.set_spatial_relations(true).await?;
-        admin.set_spatial_relations(true).await?;
+        for client in [&plain, &admin] {
+            client.set_spatial_relations(true).await?;
+            client.set_skip_unusable_geometries(true).await?;
+        }
 
         write_both(&format!("INSERT DATA {{ {} }}", regions())).await?;
         for first in [0, PLACES, 2 * PLACES] {
@@ -336,7 +338,7 @@ fn serialization(env: &Env, number: usize) -> String {
     let point = || {
         let offset = || env.random_below(9) as f64 / 4.0 - 1.0;
         let x = longitude + offset();
-        (if x > 180.0 { x - 360.0 } else { x }, latitude + offset())
+        (if x > 180.0 && !number.is_multiple_of(3) { x - 360.0 } else { x }, latitude + offset())
     };
     let ((x, y), (x2, y2)) = (point(), point());
     let object = match number % 20 {

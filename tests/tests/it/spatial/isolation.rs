@@ -2,8 +2,8 @@
 //! serializable.
 
 use super::{
-    AS_WKT, PREFIXES, add_index, analysis, finds, names_one, notice_of, run, statement, window,
-    wkt, write,
+    AS_WKT, PREFIXES, add_index, analysis, fails, finds, names_one, notice_of, run, statement,
+    window, wkt, write,
 };
 use anyhow::{Result, ensure};
 use beam_client::{Client, GraphSet, Notice, Position, Scope, Statement};
@@ -18,6 +18,7 @@ fn an_index_keeps_notices_rights_databases_and_transactions() {
                 String::from_iter((0..40).map(|x| format!(":p{x} geo:asWKT {} . ", point(x))));
             write(&admin, &format!("INSERT DATA {{ {row} }}")).await?;
             admin.set_spatial_relations(true).await?;
+            admin.set_skip_unusable_geometries(true).await?;
             Box::pin(notices_are_alike(&admin)).await?;
             Box::pin(updates_have_notices(&admin)).await?;
             Box::pin(rights_hold(&admin)).await?;
@@ -169,7 +170,7 @@ async fn databases_are_separate(admin: &Client) -> Result<()> {
     .await?;
     let plan = analysis(&other, &select(&at(3)), Position::Latest).await?;
     ensure!(!plan.contains("spatial index"), "{plan}");
-    finds(&other, &select(&format!("?s geo:sfEquals {}", point(3))), "").await?;
+    fails(&other, &select(&format!("?s geo:sfEquals {}", point(3))), "spatial-relations").await?;
 
     add_index(&other, AS_WKT).await?;
     finds(&other, &select(&at(3)), "elsewhere").await?;

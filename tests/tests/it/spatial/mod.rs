@@ -8,6 +8,7 @@ mod border;
 mod generated;
 mod isolation;
 mod relations;
+mod unusable;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Notice, Position, Statement};

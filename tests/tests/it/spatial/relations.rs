@@ -144,7 +144,8 @@ async fn what_is_refused(admin: &Client) -> Result<()> {
     let point = wkt("POINT(1 1)");
     let notice = notice_of(
         admin,
-        &select(&format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}")),
+        &select(&format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}"))
+            .skip_unusable_geometries(true),
         "ruin, ruinG",
     )
     .await?;

@@ -39,9 +39,11 @@ pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Ur
 /// Adds the options that say which facts a statement reads.
 pub fn with_visible_facts(mut url: Url, statement: &Statement) -> Url {
     let options = &statement.options;
-    for (name, is_on) in
-        [("union-default-graph", options.union_default_graph), ("infer", options.infer)]
-    {
+    for (name, is_on) in [
+        ("union-default-graph", options.union_default_graph),
+        ("infer", options.infer),
+        ("skip-unusable-geometries", statement.skips_unusable_geometries),
+    ] {
         url.query_pairs_mut().extend_pairs(is_on.map(|is_on| (name, is_on.to_string())));
     }
     url

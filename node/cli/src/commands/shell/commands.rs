@@ -88,7 +88,11 @@ pub async fn run(session: &mut Session, command: &str) -> Result<Flow> {
             session
                 .query(
                     &own_statement(GRAPHS),
-                    Visible { union_default_graph: Some(false), infer: Some(false) },
+                    Visible {
+                        union_default_graph: Some(false),
+                        infer: Some(false),
+                        ..Visible::default()
+                    },
                 )
                 .await?
         }

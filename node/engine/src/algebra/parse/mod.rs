@@ -62,6 +62,8 @@ impl Query {
 pub struct Update {
     /// Whether it has SERVICE or LOAD.
     pub calls_out: bool,
+    /// Whether it is SPARQL-star.
+    pub(crate) is_star: bool,
     pub(crate) operations: Vec<Operation>,
     /// Where the operations are written, and which of these places each DELETE or INSERT with a
     /// WHERE has, by its position.
@@ -160,13 +162,14 @@ impl<'a> Text<'a> {
 
     /// Parses an update, as [`Text::query`] does a query.
     pub async fn update(self, limits: &Limits, env: &Env) -> Result<Update, QueryError> {
-        let mut calls_out = false;
+        let (mut calls_out, mut is_star) = (false, false);
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
         let ((operations, places, written), footprint) = metered(limits, env, |meter| {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let update = beam_sparql::parse_update(self.sparql, &self.options(&bound, meter))
                 .map_err(|e| refusal(e, meter))?;
             self.check_dataset_is_used(&update.operations)?;
+            is_star = update.is_star;
             let mut operations = Vec::with_capacity(update.operations.len());
             let mut written = BTreeMap::new();
             for (place, mut operation) in update.operations.into_iter().enumerate() {
@@ -190,7 +193,7 @@ impl<'a> Text<'a> {
             Ok((operations, update.places, written))
         })
         .await?;
-        Ok(Update { operations, places, written, calls_out, footprint })
+        Ok(Update { operations, places, written, calls_out, is_star, footprint })
     }
 
     fn options<'m>(

@@ -1,9 +1,9 @@
 //! The label service of Wikibase, as plain SPARQL over the database's own facts.
 //!
-//! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en"
-//! }` binds `?xLabel`, `?xAltLabel` and `?xDescription` for each `?x`, if its SELECT or a template
-//! mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds
-//! just their objects.
+//! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en" }` binds `?xLabel`,
+//! `?xAltLabel` and `?xDescription` for each `?x`, if its SELECT or a template mentions them and no
+//! pattern binds them, or only an OPTIONAL beside the service. With triples such as
+//! `?x rdfs:label ?name`, it binds just their objects.
 //!
 //! The service runs after all other parts of its group. It takes the texts of the first language
 //! that has any, and joins several by commas. A missing label is the id of the entity, or else the
@@ -87,6 +87,14 @@ fn is_service(pattern: &Pattern) -> bool {
     matches!(pattern, Pattern::Service(Name::Iri(iri), ..) if iri.as_str() == LABEL_SERVICE)
 }
 
+fn is_asked(element: &Element) -> bool {
+    match element {
+        Element::Join(pattern) => is_service(pattern),
+        Element::Optional(pattern, conditions) => is_service(pattern) && conditions.is_empty(),
+        _ => false,
+    }
+}
+
 struct Labels<'a> {
     meter: &'a Meter<'a>,
     /// How many texts it has looked up.
@@ -112,9 +120,11 @@ impl Labels<'_> {
             Pattern::Project(inner, _) => &mut **inner,
             other => other,
         };
-        unbound.retain(|variable| !binds(pattern, variable));
+        unbound.retain(|variable| !binds(pattern, variable) || !is_settled(pattern, variable));
         for variable in &unbound {
-            hide_in_inner_scopes(Child::Pattern(pattern), variable);
+            if !binds(pattern, variable) {
+                hide_in_inner_scopes(Child::Pattern(pattern), variable);
+            }
         }
         self.visit(Child::Pattern(pattern), &unbound)
     }
@@ -146,13 +156,7 @@ impl Labels<'_> {
     /// A service runs after the other patterns of its group, but before the first BIND that may
     /// read what it binds.
     fn group(&mut self, elements: &mut Vec<Element>, names: &Unbound) -> Result<()> {
-        let is_asked = |element: &Element| match element {
-            Element::Join(pattern) => is_service(pattern),
-            Element::Optional(pattern, conditions) => is_service(pattern) && conditions.is_empty(),
-            _ => false,
-        };
-        let places = elements.iter().enumerate().filter(|(_, element)| is_asked(element));
-        let first = places.map(|(place, _)| place).next().unwrap_or_default();
+        let first = elements.iter().position(is_asked).unwrap_or_default();
         let services = Vec::from_iter(elements.extract_if(.., |element| is_asked(element)));
         let mut children = Vec::new();
         elements
@@ -175,6 +179,10 @@ impl Labels<'_> {
             for text in &wanted {
                 let binder = |element: &Element| element_binds(element, &text.target);
                 let position = match elements.iter().position(binder) {
+                    Some(_) if names.contains(&text.target) => {
+                        self.fill_gaps(elements, text, &languages)?;
+                        continue;
+                    }
                     Some(later)
                         if later >= first && matches!(elements[later], Element::Join(_)) =>
                     {
@@ -187,6 +195,29 @@ impl Labels<'_> {
                 elements.splice(position..position, self.look_up(text, &languages)?);
             }
         }
+        Ok(())
+    }
+
+    /// Gives a variable its text in the rows in which the elements leave it unbound.
+    fn fill_gaps(
+        &mut self,
+        elements: &mut Vec<Element>,
+        text: &Wanted,
+        languages: &[String],
+    ) -> Result<()> {
+        let hidden = |name| Variable::new_unchecked(format!("_:label {} {name}", self.made));
+        let [own, found] = ["own", "found"].map(hidden);
+        let mut group = Pattern::Sequence(take(elements));
+        group.variables_mut(&mut |variable| {
+            if *variable == text.target {
+                *variable = own.clone();
+            }
+        });
+        elements.push(Element::Join(group));
+        elements
+            .extend(self.look_up(&Wanted { target: found.clone(), ..text.clone() }, languages)?);
+        let either = Expression::call("COALESCE", [own, found].map(Expression::Variable).into());
+        elements.push(Element::Bind(text.target.clone(), either));
         Ok(())
     }
 
@@ -255,6 +286,7 @@ struct Request {
 }
 
 /// A variable for the texts that a term has for a predicate.
+#[derive(Clone)]
 struct Wanted {
     subject: Expression,
     predicate: Name,
@@ -360,6 +392,31 @@ fn binds(pattern: &Pattern, variable: &Variable) -> bool {
         }),
     }
     is_bound
+}
+
+/// Whether a variable must keep the values that patterns give it, because more than an OPTIONAL
+/// beside a service binds it, or because a FILTER tests it.
+fn is_settled(pattern: &Pattern, variable: &Variable) -> bool {
+    let mut is_found = false;
+    match pattern {
+        Pattern::Sequence(elements) => {
+            let has_service = elements.iter().any(is_asked);
+            return elements.iter().any(|element| match element {
+                Element::Optional(..) if has_service && !is_asked(element) => false,
+                Element::Join(inner) => is_settled(inner, variable),
+                other => element_binds(other, variable),
+            });
+        }
+        Pattern::Filter(inner, conditions) => {
+            conditions.iter().for_each(|own| own.variables(&mut |own| is_found |= own == variable));
+            is_found |= is_settled(inner, variable);
+        }
+        Pattern::Group(inner, ..) | Pattern::OrderBy(inner, _) | Pattern::Graph(_, inner) => {
+            return is_settled(inner, variable);
+        }
+        other => return binds(other, variable),
+    }
+    is_found
 }
 
 fn element_binds(element: &Element, variable: &Variable) -> bool {

@@ -5,8 +5,13 @@
 //! (`compile/relations.rs`).
 
 use crate::{QueryError, Result};
+use beam_functions::SpatialAggregate;
+use beam_geo::Geometry;
 use beam_sparql::Child;
-use beam_sparql::algebra::{Expression, Function, Name, Operation, Path, Pattern};
+use beam_sparql::algebra::{
+    AggregateFunction, Expression, Function, Name, Operation, Path, Pattern, TermPattern,
+    TriplePattern,
+};
 use oxrdf::Variable;
 
 /// The namespace of GeoSPARQL's properties.
@@ -36,6 +41,45 @@ pub fn names_relation(pattern: &Pattern) -> bool {
         _ => {}
     });
     is_named
+}
+
+/// Whether a pattern has a function, an aggregate or a relation of GeoSPARQL.
+pub fn uses_geometries(pattern: &Pattern) -> bool {
+    let is_spatial = |function: &AggregateFunction| {
+        matches!(function, AggregateFunction::Named(iri)
+            if SpatialAggregate::named(iri.as_str()).is_some())
+    };
+    let mut has_aggregate = false;
+    each_pattern(Child::Pattern(pattern), &mut |part| {
+        if let Pattern::Group(_, _, aggregates) = part {
+            has_aggregate |= aggregates.iter().any(|(_, own)| is_spatial(&own.function));
+        }
+    });
+    has_aggregate || Child::Pattern(pattern).calls(Function::is_spatial) || names_relation(pattern)
+}
+
+/// Refuses a relation with a geometry literal as one end, which no stored fact would match.
+pub fn check_stored(pattern: &Pattern) -> Result<()> {
+    let is_geometry = |end: &TermPattern| {
+        matches!(end, TermPattern::Literal(literal)
+            if Geometry::is_datatype(literal.datatype().as_str()))
+    };
+    let compares = |triple: &TriplePattern| {
+        is_relation(&triple.predicate)
+            && (is_geometry(&triple.subject) || is_geometry(&triple.object))
+    };
+    let mut is_found = false;
+    each_pattern(Child::Pattern(pattern), &mut |part| {
+        is_found |= matches!(part, Pattern::Triples(triples) if triples.iter().any(compares))
+    });
+    if !is_found {
+        return Ok(());
+    }
+    Err(QueryError::Invalid(
+        "a relation of GeoSPARQL has a geometry literal, but matches only stored facts: run `beam \
+         config set spatial-relations true`, or call its function in a FILTER"
+            .into(),
+    ))
 }
 
 /// Whether the WHERE of an operation has a relation as a predicate.

@@ -10,11 +10,13 @@ use crate::operators::group::table::Yields;
 use crate::plan::Function;
 use crate::rows::batch::Batch;
 use crate::rows::ids::UNBOUND;
-use crate::rows::values::Scalar;
+use crate::rows::values::{Scalar, TAIL_DIGITS};
 use beam_functions::{Accumulator, Aggregate, Cell, FloatSum, Operator};
 use beam_wire::TermId;
 use beam_wire::term::InlineValue;
+use oxrdf::vocab::xsd;
 use oxrdf::{Literal, Term};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 impl State<'_> {
@@ -37,7 +39,21 @@ impl State<'_> {
             return Ok(batch.rows_where(|_| true));
         }
         let values = self.aggregation.values(cx, batch).await?;
-        Ok(batch.rows_where(|row| self.add_value(groups[row], values[row], weights[row]).is_none()))
+        let mut tails = BTreeMap::new();
+        let left = batch.rows_where(|row| {
+            let (head, tail) = values[row].without_tail();
+            let is_added = self.add_value(groups[row], head, weights[row]).is_some();
+            if is_added && tail != 0 {
+                *tails.entry(groups[row]).or_default() += tail * i128::from(weights[row]);
+            }
+            !is_added
+        });
+        self.add_terms(
+            cx,
+            tails.into_iter().map(|(group, tail)| (group, tail_term(tail))).collect(),
+        )
+        .await?;
+        Ok(left)
     }
 
     /// Returns none, and adds nothing, if the sum has no room for the value.
@@ -70,20 +86,26 @@ impl State<'_> {
         cells: Vec<Option<FloatSum>>,
         groups: &[u32],
     ) -> Result<()> {
-        let (mut ids, mut passed) = (Vec::new(), Vec::new());
+        let mut passed = Vec::new();
         for (floats, group) in cells.into_iter().zip(groups) {
             if let Some(floats) = floats
                 && self.add_floats(*group, floats).is_none()
             {
-                ids.push(cx.ids.add(floats.to_term())?);
-                passed.push(*group);
+                passed.push((*group, floats.to_term()));
             }
         }
+        self.add_terms(cx, passed).await
+    }
+
+    /// Adds each term to the accumulator of its group.
+    async fn add_terms(&mut self, cx: Cx<'_>, terms: Vec<(u32, Term)>) -> Result<()> {
+        let (groups, terms): (Vec<_>, Vec<_>) = terms.into_iter().unzip();
+        let ids = terms.into_iter().map(|term| cx.ids.add(term)).collect::<Result<Vec<_>>>()?;
         if ids.is_empty() {
             return Ok(());
         }
         let weights = vec![1; ids.len()];
-        self.accumulate(cx, elements(ids, passed, weights)).await
+        self.accumulate(cx, elements(ids, groups, weights)).await
     }
 
     fn floats_of(&self, group: usize) -> Option<FloatSum> {
@@ -173,4 +195,11 @@ impl State<'_> {
             Err(error) => meter.failure(error).map_or(Ok(None), Err),
         }
     }
+}
+
+/// The sum of the [tails](Scalar::without_tail) of one batch, which is less than one.
+fn tail_term(digits: i128) -> Term {
+    let sign = if digits < 0 { "-" } else { "" };
+    let text = format!("{sign}0.{:0TAIL_DIGITS$}", digits.unsigned_abs());
+    Literal::new_typed_literal(text, xsd::DECIMAL).into()
 }

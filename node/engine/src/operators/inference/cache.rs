@@ -5,6 +5,7 @@
 //! see the same axioms.
 
 use super::read;
+use super::same_as::Terms;
 use crate::context::{Context, Cx, Options};
 use crate::data::Data;
 use crate::data::overlay::Planned;
@@ -28,11 +29,13 @@ const SCHEMA_BYTES_MAX: usize = 1536 << 20;
 /// again after this time.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
-/// The schema of a query. It becomes a part of the read set.
-pub async fn schema_of(cx: Cx<'_>) -> Result<Arc<Schema>> {
+/// The schema of a query, with the links of some terms that it takes for classes or properties. It
+/// becomes a part of the read set.
+pub async fn schema_of(cx: Cx<'_>, linked: &Terms) -> Result<Arc<Schema>> {
     let ontology = match cx.data.without_changes() {
-        Some((stored, planned)) => with_changes(cx, &stored, planned).await,
-        None => of_version(cx, cx.data).await,
+        Some((stored, planned)) if linked.is_empty() => with_changes(cx, &stored, planned).await,
+        Some(_) => read_uncached(&of_node(cx, cx.data), linked).await,
+        None => of_version(cx, cx.data, linked).await,
     };
     let ontology = ontology.map_err(with_remedy)?;
     if let Some(reads) = &cx.state.reads {
@@ -45,19 +48,19 @@ async fn with_changes(cx: Cx<'_>, stored: &dyn Data, planned: &Planned) -> Resul
     if let Some(known) = planned.schema.0.get().cloned() {
         return Ok(known);
     }
-    let mut ontology = of_version(cx, stored).await?;
+    let mut ontology = of_version(cx, stored, &Terms::new()).await?;
     let is_changed = planned.clears.iter().any(|graphs| ontology.has_facts_in(*graphs))
         || planned.deletes.iter().chain(&planned.inserts).any(|fact| ontology.depends_on(fact));
     if is_changed {
-        ontology = read_uncached(&of_node(cx, cx.data)).await?;
+        ontology = read_uncached(&of_node(cx, cx.data), &Terms::new()).await?;
     }
     Ok(planned.schema.0.get_or_init(|| ontology).clone())
 }
 
-async fn of_version(cx: Cx<'_>, data: &dyn Data) -> Result<Arc<Ontology>> {
+async fn of_version(cx: Cx<'_>, data: &dyn Data, linked: &Terms) -> Result<Arc<Ontology>> {
     let in_view = cx.options.schemas.as_ref().zip(cx.options.version);
     let Some((schemas, at)) = in_view.or_else(|| Some(data.fragments()?.schemas())) else {
-        return read_uncached(&of_node(cx, data)).await;
+        return read_uncached(&of_node(cx, data), linked).await;
     };
     let limits = &cx.options.limits;
     let readable = readable(
@@ -68,6 +71,7 @@ async fn of_version(cx: Cx<'_>, data: &dyn Data) -> Result<Arc<Ontology>> {
         database: schemas.database,
         level: limits.settings.inference.unwrap_or_default(),
         readable,
+        linked: linked.clone(),
     };
     let search = Search { shared: &schemas.shared, query: cx, data, caller, at };
     if let Some(ontology) = search.cached().await? {
@@ -81,9 +85,9 @@ async fn of_version(cx: Cx<'_>, data: &dyn Data) -> Result<Arc<Ontology>> {
     }
 }
 
-async fn read_uncached(cx: Cx<'_>) -> Result<Arc<Ontology>> {
+async fn read_uncached(cx: Cx<'_>, linked: &Terms) -> Result<Arc<Ontology>> {
     let of = OntologyGraphs::read(cx).await?;
-    Ok(Arc::new(Ontology::new(Arc::new(Box::pin(read::schema(cx, &of.graphs)).await?), of)))
+    Ok(Arc::new(Ontology::new(Arc::new(Box::pin(read::schema(cx, &of.graphs, linked)).await?), of)))
 }
 
 /// A context whose ids and memory are not those of the query.
@@ -193,7 +197,7 @@ impl Search<'_> {
         let of = OntologyGraphs::read(cx).await?;
         let schema = match self.schema_of_others(&of.graphs, cx).await? {
             Some(shared) => shared,
-            None => Arc::new(read::schema(cx, &of.graphs).await?),
+            None => Arc::new(read::schema(cx, &of.graphs, &self.caller.linked).await?),
         };
 
         let ontology = Arc::new(Ontology::new(schema, of));
@@ -213,6 +217,7 @@ impl Search<'_> {
             let has_axioms = !ontology.schema.provenance.witnesses.is_empty();
             *caller != self.caller
                 && caller.level == self.caller.level
+                && caller.linked == self.caller.linked
                 && has_axioms
                 && ontology.lies_within(graphs)
         };

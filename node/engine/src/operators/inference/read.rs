@@ -17,7 +17,7 @@ use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNode, Term};
 use std::collections::BTreeSet;
 
-pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
+pub async fn schema(cx: Cx<'_>, graphs: &Graphs, linked: &BTreeSet<TermId>) -> Result<Schema> {
     let level = cx.options.limits.settings.inference.unwrap_or_default();
     let mut words = vec![IDS.subclass, IDS.subproperty, IDS.domain, IDS.range];
     match level {
@@ -31,7 +31,7 @@ pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
 
     let mut schema = built_in(level);
     if level == Ruleset::Owl {
-        Box::pin(axioms.add_same_as(&mut schema)).await?;
+        Box::pin(axioms.add_same_as(&mut schema, linked)).await?;
     }
     axioms.add_inverses(&mut schema);
     axioms.add_edges(&mut schema, cx).await?;

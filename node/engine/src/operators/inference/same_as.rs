@@ -7,7 +7,7 @@
 //!
 //! Up to [`LINKS_MAX`] links are all read at once. The remaining ones then count, too, in case that
 //! the data uses their ends as classes or properties. Between individuals, that gives no further
-//! fact.
+//! fact. Beyond that number, each query names the terms whose links it needs.
 
 use super::axioms::Axioms;
 use crate::Result;
@@ -20,12 +20,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// patterns with a variable predicate.
 const LINKS_MAX: usize = 1000;
 
-type Terms = BTreeSet<TermId>;
+pub type Terms = BTreeSet<TermId>;
 type Link = [TermId; 2];
 
 impl Axioms<'_> {
     /// The other axioms and their lists must have been read.
-    pub(super) async fn add_same_as(&mut self, schema: &mut Schema) -> Result<()> {
+    pub(super) async fn add_same_as(&mut self, schema: &mut Schema, linked: &Terms) -> Result<()> {
         let all = [None, Some(IDS.same_as), None];
         self.provenance.keys.insert(all);
         let mut facts = self.look_up(&[all], LINKS_MAX + 1).await?;
@@ -35,8 +35,11 @@ impl Axioms<'_> {
 
         let classes = self.classes().await?;
         let properties = self.properties().await?;
-        if facts.len() > LINKS_MAX {
-            facts = self.links_from(&classes | &properties).await?;
+        schema.lacks_links = facts.len() > LINKS_MAX;
+        if schema.lacks_links {
+            let words = [IDS.rdf_type, IDS.subclass, IDS.subproperty, IDS.domain, IDS.range];
+            let terms = classes.iter().chain(&properties).chain(linked).chain(&words);
+            facts = self.links_from(terms.copied().collect()).await?;
         }
         facts.retain(|fact| {
             fact.subject != fact.object && (fact.object.is_iri() || fact.object.is_blank())

@@ -8,7 +8,7 @@
 //!
 //! An index has no versions and no graphs. So a proposed object is never a row: the pattern reads
 //! its facts, as the caller sees them. A search also meets the objects that the filter cannot use,
-//! so an answer has a notice with the index if it has one without.
+//! so a query fails, or has a notice, as it does without the index.
 
 mod nearest;
 mod pattern;

@@ -16,9 +16,7 @@ use beam_wire::TermId;
 use beam_wire::message::spatial::{WINDOWS_MAX, Window};
 use futures::TryStreamExt;
 use std::any::Any;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 
 /// The windows of the first search of a batch. While searches return little, each has so many times
 /// as many.
@@ -37,7 +35,8 @@ pub struct SpatialPattern {
     pub shape: Var,
     /// The shape must be in each of these.
     pub vicinities: Vec<Arc<Vicinity>>,
-    is_surveyed: AtomicBool,
+    /// The result of its [survey](super::survey).
+    has_failing: OnceLock<bool>,
 }
 
 type Out = TryStreamEmitter<Batch, QueryError>;
@@ -79,10 +78,13 @@ impl RowProvider for SpatialPattern {
                         }
                     }
                 }
-                if windows.iter().any(|window| !window.has_boxless)
-                    && !self.is_surveyed.swap(true, Relaxed)
-                {
-                    Box::pin(self.survey(cx)).await?;
+                if windows.iter().any(|window| !window.has_boxless) {
+                    let has_failing = match self.has_failing.get() {
+                        Some(known) => *known,
+                        None => Box::pin(self.survey(cx)).await?,
+                    };
+                    self.has_failing.get_or_init(|| has_failing);
+                    windows.iter_mut().for_each(|window| window.has_boxless |= has_failing);
                 }
                 let unserved = self.search(cx, &some.gather(&searched), &windows, &out).await?;
                 scanned.extend(unserved.into_iter().map(|position| searched[position]));
@@ -104,7 +106,7 @@ impl SpatialPattern {
         shape: Var,
         vicinities: Vec<Arc<Vicinity>>,
     ) -> SpatialPattern {
-        SpatialPattern { triple, predicate, shape, vicinities, is_surveyed: AtomicBool::new(false) }
+        SpatialPattern { triple, predicate, shape, vicinities, has_failing: OnceLock::new() }
     }
 
     /// A provider, if it searches a spatial index.

@@ -1,7 +1,6 @@
 //! Where a filter demands that a geometry is, and the windows in which an index finds it.
 
 use super::number_of;
-use crate::Result;
 use crate::context::Cx;
 use crate::context::slices::{Slices, terms_with};
 use crate::limits::meter::Meter;
@@ -10,7 +9,8 @@ use crate::plan::nearest::Scale;
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::terms::borrow;
-use beam_functions::{Budget, Lent, Unusable};
+use crate::{QueryError, Result};
+use beam_functions::{Budget, Lent, Stopped, Unusable};
 use beam_geo::{Bounds, Geometry, SystemBoxes};
 use beam_wire::TermId;
 use beam_wire::message::spatial::{BOXES_MAX, Window};
@@ -83,7 +83,7 @@ impl Vicinity {
     /// The area for each row. The rows bind the inputs.
     ///
     /// The one window of a vicinity without inputs also has the objects that cannot be used, and
-    /// the filter notes them. In each of many windows they would cost too much, so the pattern
+    /// the filter meets them. In each of many windows they would cost too much, so the pattern
     /// [surveys](super::survey) them once.
     pub(super) async fn areas(&self, cx: Cx<'_>, rows: &Batch) -> Result<Vec<Area>> {
         let mut areas = self.narrow_areas(cx, rows).await?;
@@ -143,7 +143,7 @@ impl Area {
 }
 
 /// What `area` makes of the geometry of each row. A term that is no geometry, or that `area` cannot
-/// use, is noted, and passes no filter.
+/// use, passes no filter if it may be skipped. Otherwise the filter must meet it with each object.
 pub(super) async fn areas_around(
     cx: Cx<'_>,
     anchor: &Anchor,
@@ -165,10 +165,8 @@ pub(super) async fn areas_around(
                         return Err(meter.refusal());
                     }
                     let term = id.and_then(|id| borrow(terms.get(id)?));
-                    let nameless = || Unusable::for_reason(&reason.to_string());
-                    meter.note_unusable(
-                        term.map_or_else(nameless, |term| Unusable::of(term, &reason)),
-                    );
+                    let noted = meter.note_unusable(Unusable::of(term, &reason));
+                    noted.map_err(|Stopped| meter.refusal())?;
                     Ok(Area::Nothing)
                 })
             };
@@ -179,7 +177,10 @@ pub(super) async fn areas_around(
                     geometry.map_or(Ok(Area::Nothing), |geometry| around(&geometry, meter))
                 }
             };
-            areas.push(meter.transient(of_row).await?);
+            areas.push(match meter.transient(of_row).await {
+                Err(QueryError::Unusable(_)) => Area::Everything,
+                area => area?,
+            });
             cx.work_steps(meter.take_steps()).await;
         }
     }

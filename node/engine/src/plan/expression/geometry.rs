@@ -132,7 +132,7 @@ impl Parsed {
         Ok(slice)
     }
 
-    /// The geometry with an id; none if its term cannot be used, which is noted. `terms` are those
+    /// The geometry with an id; none if its term cannot be used, and is skipped. `terms` are those
     /// of the current [slice](Parsed::next_slice).
     pub fn get(
         &self,

@@ -132,7 +132,10 @@ impl Results {
         conversion: Conversion,
     ) -> Result<Id> {
         if let Conversion::Truth = conversion {
-            return Ok(if cell.truth() == Some(true) { 0 } else { UNBOUND });
+            return match cell.condition() {
+                Ok(truth) => Ok(if truth { 0 } else { UNBOUND }),
+                Err(error) => on.meter.failure(error).map_or(Ok(UNBOUND), Err),
+            };
         }
         if let Cell::Integer(number) = cell
             && let Some(term) = Scalar::integer(number).id()

@@ -42,8 +42,8 @@ impl Budget for Evaluation<'_> {
         self.meter.shortcut_bytes()
     }
 
-    fn note_unusable(&self, value: Unusable) {
-        self.meter.note_unusable(value);
+    fn note_unusable(&self, value: Unusable) -> std::result::Result<(), Stopped> {
+        self.meter.note_unusable(value)
     }
 }
 
@@ -188,7 +188,8 @@ impl<'a> Row<'a> {
         let geometries = &both[..code.geometries.len()];
         match call.evaluate(geometries, &rest, &self.on) {
             Err(Error::Refused(reason) | Error::TooLarge(reason)) if !code.is_constant() => {
-                self.on.note_unusable(self.culprit(code, geometries, &reason));
+                let noted = self.on.note_unusable(self.culprit(code, geometries, reason));
+                self.called(noted.map_err(Error::from))?;
                 None
             }
             result => self.called(result),
@@ -198,7 +199,7 @@ impl<'a> Row<'a> {
     /// The argument for which a call has failed: of those that vary, one that has no place on the
     /// earth, or else the first.
     #[cold]
-    fn culprit(&self, code: &'a SpatialCode, geometries: &[&Geometry], reason: &str) -> Unusable {
+    fn culprit(&self, code: &'a SpatialCode, geometries: &[&Geometry], reason: String) -> Unusable {
         let varying =
             code.geometries.iter().zip(geometries).filter(|(code, _)| !code.is_constant());
         let cell = match varying
@@ -211,8 +212,7 @@ impl<'a> Row<'a> {
             Some((GeometryCode::Computed(code), _)) => self.evaluate(code),
             _ => None,
         };
-        let term = cell.as_ref().and_then(Cell::term);
-        term.map_or_else(|| Unusable::for_reason(reason), |term| Unusable::of(term, &reason))
+        Unusable::of(cell.as_ref().and_then(Cell::term), &beam_geo::Error::Unsupported(reason))
     }
 
     fn geometry(&self, code: &'a GeometryCode) -> Option<Loaded<'a>> {
@@ -253,7 +253,7 @@ impl<'a> Row<'a> {
 
     fn truth(&self, code: &'a Code) -> Option<bool> {
         let before = self.on.meter.reserved();
-        let truth = self.read(code)?.truth();
+        let truth = self.called(self.read(code)?.condition());
         self.on.meter.set_reserved(before);
         truth
     }

@@ -20,6 +20,9 @@ pub const TENS: [i128; 39] = {
     tens
 };
 
+/// The most fraction digits of a computed decimal.
+pub const TAIL_DIGITS: usize = TENS.len() - 1;
+
 /// The digits of an integer or a decimal, and how many of them follow the point.
 pub type Exact = (i128, u8);
 
@@ -75,6 +78,21 @@ impl Scalar {
             _ => sum.is_number(),
         };
         fits.then_some(sum)
+    }
+
+    /// Splits off the digits of a decimal that no id has room for. They are returned with
+    /// [`TAIL_DIGITS`] fraction digits.
+    #[inline]
+    pub fn without_tail(self) -> (Scalar, i128) {
+        match self {
+            Scalar::Value(Decimal(digits, scale)) if scale > FRACTION_DIGITS => {
+                let unit = TENS[usize::from(scale - FRACTION_DIGITS)];
+                let head = digits / unit;
+                let tail = (digits - head * unit) * TENS[TAIL_DIGITS - usize::from(scale)];
+                (Scalar::Value(Decimal(head, FRACTION_DIGITS)), tail)
+            }
+            _ => (self, 0),
+        }
     }
 
     /// A finite float or double, which no sum may round.

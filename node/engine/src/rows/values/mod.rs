@@ -12,7 +12,7 @@ mod functions;
 mod order;
 mod ranges;
 
-pub use arithmetic::FRACTION_DIGITS;
+pub use arithmetic::{FRACTION_DIGITS, TAIL_DIGITS};
 pub use compare::order_keys;
 pub use functions::{language_matches, unary};
 pub use order::{ValueOrder, Valued};

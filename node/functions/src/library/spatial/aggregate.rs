@@ -2,11 +2,10 @@
 //! group.
 //!
 //! The result has the system of the geometries if they all have the same, and is in degrees
-//! otherwise. A value that cannot be used is skipped with a notice, so that one place on the Moon
-//! does not leave a country without its box.
+//! otherwise. A value that cannot be used is skipped, if the budget allows that.
 
 use super::literals::{Lent, geometry_of, written};
-use crate::budget::{Budget, Error, Unusable};
+use crate::budget::{Budget, Error, Stopped, Unusable};
 use crate::values::Cell;
 use beam_geo::{Collection, Geometry, Needed};
 use oxrdf::Term;
@@ -98,7 +97,7 @@ impl Geometries {
         };
         match self.add_geometry(&geometry, element, &Lent(budget)) {
             Err(beam_geo::Error::Stopped) => return Err(Error::Stopped),
-            Err(reason) => budget.note_unusable(Unusable::of(element.as_ref(), &reason)),
+            Err(reason) => budget.note_unusable(Unusable::of(Some(element.as_ref()), &reason))?,
             Ok(()) => {}
         }
         Ok(())
@@ -112,7 +111,7 @@ impl Geometries {
     ) -> beam_geo::Result<()> {
         let unusable = match geometry.in_degrees(budget) {
             Err(beam_geo::Error::Stopped) => return Err(beam_geo::Error::Stopped),
-            placed => placed.err().map(|reason| Unusable::of(term.as_ref(), &reason)),
+            placed => placed.err().map(|reason| Unusable::of(Some(term.as_ref()), &reason)),
         };
         beam_geo::Budget::work(budget, self.parts.len() * PART_STEPS)?;
         let fits = |part: &Part| {
@@ -165,9 +164,10 @@ impl Geometries {
         let mut all = None;
         for Part { collection, placeless } in &self.parts {
             if let Some((first, keys)) = placeless.as_ref().filter(|_| !has_one_system) {
-                keys.iter().for_each(|key| {
-                    budget.0.note_unusable(Unusable { key: *key, ..first.clone() })
-                });
+                for key in keys {
+                    let noted = budget.0.note_unusable(Unusable { key: *key, ..first.clone() });
+                    noted.map_err(|Stopped| beam_geo::Error::Stopped)?;
+                }
                 continue;
             }
             let whole = collection.whole(budget)?;

@@ -5,8 +5,7 @@ use crate::values::{Cell, Number};
 use beam_geo::{Format, Geometry};
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNodeRef, Term, TermRef};
-use std::fmt::Display;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// The characters of a term that a message quotes.
 const QUOTED_CHARACTERS: usize = 100;
@@ -16,7 +15,7 @@ const LITERAL_WANTED: &str =
     "pass a literal, such as the object of geo:asWKT or \"POINT(2.35 48.86)\"^^geo:wktLiteral";
 
 /// Reads the geometry of a row. A term that is no geometry, or none that Beam supports, is noted in
-/// the budget, and is [`Error::Type`].
+/// the budget, and is [`Error::Type`] unless that stops.
 #[inline]
 pub fn geometry_of(cell: &Cell<'_>, budget: &dyn Budget) -> Result<Geometry, Error> {
     let read = match cell.literal() {
@@ -35,30 +34,20 @@ fn unusable_cell(cell: &Cell<'_>, error: &beam_geo::Error, budget: &dyn Budget) 
     if *error == beam_geo::Error::Stopped {
         return Error::Stopped;
     }
-    budget.note_unusable(match cell.term() {
-        Some(term) => Unusable::of(term, error),
-        None => Unusable::of(cell.clone().into_term().as_ref(), error),
-    });
-    Error::Type
+    let noted = budget.note_unusable(cell.with_term(|term| Unusable::of(Some(term), error)));
+    noted.map_or_else(Error::from, |()| Error::Type)
 }
 
 impl Unusable {
-    /// A term, with the reason why it cannot be used.
-    pub fn of(term: TermRef<'_>, reason: &dyn Display) -> Unusable {
-        Unusable::keyed(term, format!("{}: {reason}", quoted(term)))
-    }
-
-    /// A value whose term is not at hand.
-    pub fn for_reason(reason: &str) -> Unusable {
-        Unusable::keyed(reason, format!("a geometry: {reason}"))
-    }
-
-    /// The message becomes one line, because it is shown in terminals and written into comments.
-    fn keyed(value: impl Hash, message: String) -> Unusable {
-        let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(value);
+    /// A value with the reason why it cannot be used. Its term may not be at hand.
+    pub fn of(term: Option<TermRef<'_>>, reason: &beam_geo::Error) -> Unusable {
+        let message = format!("{}: {reason}", term.map_or_else(|| "a geometry".into(), quoted));
+        let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(term.ok_or(&message));
+        // The message is shown in terminals and written into comments.
         let is_unprintable =
             |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
-        Unusable { key, message: message.replace(is_unprintable, " ") }
+        let is_valid = !matches!(reason, beam_geo::Error::Invalid(_));
+        Unusable { key, message: message.replace(is_unprintable, " "), is_valid }
     }
 }
 

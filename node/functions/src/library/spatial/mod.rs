@@ -1,9 +1,9 @@
 //! The functions of GeoSPARQL 1.1. `beam_geo` computes them; this module reads their arguments and
 //! writes their results.
 //!
-//! An operation without a value is an error of SPARQL. So is a geometry of a row that is invalid or
-//! not supported, which is also [noted](crate::Budget::note_unusable), because an error inside of a
-//! FILTER only drops the row. A constant that cannot be used fails the query.
+//! An operation without a value is an error of SPARQL. A geometry of a row that is invalid or
+//! not supported is [noted](crate::Budget::note_unusable), which may fail the query. A constant
+//! that cannot be used always does.
 
 mod aggregate;
 mod call;

@@ -18,6 +18,7 @@ const SETTINGS = {
   "ontology-graphs": { meaning: "The graphs whose axioms count, with spaces between them, or all." },
   "spatial-relations": { values: SWITCH, meaning: "Patterns with geo:sfWithin and the like compare geometries." },
   "allow-shacl-warnings": { values: SWITCH, meaning: "Warnings of the shapes refuse no write." },
+  "skip-unusable-geometries": { values: SWITCH, meaning: "A geometry that cannot be used is skipped, and fails no request." },
   "skip-unusable-shapes": { values: SWITCH, meaning: "A constraint that cannot run is skipped." },
   isolation: { values: ["serializable", "snapshot", "read-committed"], meaning: "The level of open transactions that name none." },
   "language-tags": { values: ["lower", "usual"], meaning: "Whether HTTP returns en-gb or en-GB." },

@@ -127,10 +127,13 @@ impl Selection {
     /// An update that deletes the facts. Each of its operations is a clear or has one triple
     /// pattern, so it may have any size.
     pub fn deletion(&self, exchange: &Exchange<'_>) -> Statement {
+        // Other facts may mention a quoted triple that loses its annotations, so its link stays.
+        let is_quoted = self.pattern[0].as_ref().and_then(beam_rdf::star::quoted).is_some();
+        let version = if is_quoted { "VERSION \"rdf-star\" " } else { "" };
         if self.graphs.is_empty() {
             let text = if self.is_whole() { "CLEAR ALL" } else { "DELETE WHERE { ?s ?p ?o }" };
             return self
-                .statement(exchange, text)
+                .statement(exchange, &[version, text].concat())
                 .infer(false)
                 .union_default_graph(true)
                 .delete_from_all_graphs(true);
@@ -141,7 +144,7 @@ impl Selection {
             _ => format!("DELETE WHERE {}", group(name.as_deref())),
         };
         let operations = Vec::from_iter(self.graphs.iter().zip(self.graph_names()).map(operation));
-        self.statement(exchange, &operations.join(" ; ")).infer(false)
+        self.statement(exchange, &[version, &operations.join(" ; ")].concat()).infer(false)
     }
 
     /// What follows GRAPH for each graph; none for the default graph.
