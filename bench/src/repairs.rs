@@ -9,7 +9,6 @@ use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, batches};
 use beam_testbed::{Processes, TopologyBuilder, eventually, name, to_toml};
 use beam_wire::Role;
-use beam_wire::topology::Additions;
 use futures::stream;
 use serde_json::Value;
 use std::cell::Cell;
@@ -115,7 +114,7 @@ async fn comparisons(processes: &Processes, time: Duration, figures: &mut Figure
     wait_for_rest(view).await?;
     let idle = share_of_a_core(Duration::from_secs(24 * 3600)).await?;
     let comparing = share_of_a_core(SHORTEST_INTERVAL).await?;
-    let default = Additions::default().compare_every;
+    let default = beam_wire::topology::COMPARE_EVERY;
     compare_every(processes, default)?;
 
     let round_ms = (comparing - idle) * SHORTEST_INTERVAL.as_secs_f64() * 1e3;

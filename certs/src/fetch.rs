@@ -4,7 +4,6 @@ use crate::certificate::{Certificate, Issuer};
 use crate::reload::URGENT_INTERVAL;
 use crate::{CertError, CredentialFiles, RELOAD_INTERVAL, Renewals};
 use beam_wire::env::Env;
-use beam_wire::internal::DirectoryInternals;
 use beam_wire::message::node::NodeOwnRenewal;
 use beam_wire::quic::{Directory, Lane, Peer, Peers};
 use std::time::Duration;

@@ -224,16 +224,3 @@ fn check_without_key(
         Verifier::new(&layout.roots(dir)?, cluster, &Revocations::load(dir)?, &env.crypto())?;
     verifier.check_own(&chain[0], &chain[1..], env.unix_time()).map(drop)
 }
-
-/// The old name of [`CertificateReport`].
-#[deprecated(note = "renamed to `CertificateReport`")]
-pub type Surveyed = CertificateReport;
-
-/// The old name of [`inspect`].
-///
-/// # Errors
-/// As [`inspect`].
-#[deprecated(note = "renamed to `inspect`")]
-pub fn survey(env: &Env, dir: &Path) -> Result<Vec<CertificateReport>, CertError> {
-    inspect(env, dir)
-}

@@ -83,12 +83,6 @@ pub use revocations::{Revocation, Revocations, Revoked, serial_number};
 pub use source::CredentialFiles;
 pub use validity::{ROLL_AUTHORITY, Validity, authority_days_left};
 
-#[allow(deprecated, reason = "released programs use the old names")]
-pub use self::{
-    inspect::{Surveyed, survey},
-    reload::{LOOK_EVERY, follow},
-};
-
 use std::time::Duration;
 
 /// The ALPN protocol of all connections.

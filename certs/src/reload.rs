@@ -163,19 +163,3 @@ fn report(
         found(Err(e));
     }
 }
-
-/// The old name of [`RELOAD_INTERVAL`].
-#[deprecated(note = "renamed to `RELOAD_INTERVAL`")]
-pub const LOOK_EVERY: Duration = RELOAD_INTERVAL;
-
-/// The old name of [`watch`].
-#[deprecated(note = "renamed to `watch`")]
-pub async fn follow(
-    env: Env,
-    dir: PathBuf,
-    name: String,
-    current: Credentials,
-    found: impl FnMut(Result<Tls, CertError>) + Send,
-) {
-    watch(env, dir, name, current, found).await
-}

@@ -3,7 +3,6 @@
 use crate::authority::BACKDATED;
 use crate::certificate::{Certificate, split_chain};
 use crate::{CertificateReport, Credentials, Issuer};
-use beam_wire::internal::PeerInternals;
 use beam_wire::quic::{Peer, Tls};
 use std::time::Duration;
 

@@ -5,7 +5,6 @@ use beam_certs::{Authority, Credentials, Revocations, Revoked, days};
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::internal::EndpointInternals;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::LogTail;
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Lane, Peers, Service, Target, Tls};

@@ -66,8 +66,7 @@
 
 #![deny(missing_docs)]
 
-// This crate only says which items are promised. Beam's own programs find the others in
-// `beam-client-core` and `beam-wire`.
+// The code is in `beam-client-core` and `beam-wire`, where Beam's own programs find further items.
 
 pub mod wire;
 
@@ -80,8 +79,6 @@ pub use beam_client_core::{
     Notice, OpenTransaction, QueryResult, Row, Session, Settings, Statement, Summary, Transaction,
     TransactionOutcome, UpdateReport, Watch, batches, config, is_serving,
 };
-#[allow(deprecated, reason = "released programs use the old names")]
-pub use beam_client_core::{Changed, Everything, Loaded};
 
 pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::database::DatabaseName;

@@ -23,7 +23,6 @@ use beam_wire::command::FORMAT;
 use beam_wire::database::{Grant, Principal};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{DnsError, Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target,
 };
@@ -71,8 +70,6 @@ pub struct SimCluster {
     pub room: Option<fn(&Path) -> u64>,
     /// Changes the options that nodes start with.
     pub adjust: fn(&mut NodeOptions),
-    /// The settings of the topology that [`Topology`] has no field for.
-    pub additions: topology::Additions,
     /// The backup that nodes start from.
     pub backup: Option<FromBackup>,
     /// The topologies that the directories of clients follow.
@@ -134,7 +131,6 @@ impl SimCluster {
             certs: None,
             room: None,
             adjust: |_| {},
-            additions: Default::default(),
             backup: None,
             of_clients: Vec::new(),
             numbered: Vec::new(),
@@ -225,17 +221,10 @@ impl SimCluster {
     pub async fn start_node(&mut self, name: &Name) -> Result<()> {
         let env = self.world.env(name.as_str());
         let options = self.node_options(name, &env)?;
-        let live = self.following(options.topology.clone());
+        let live = LiveTopology::new(options.topology.clone());
         let started = env.scope(Node::start_following(env.clone(), options, live)).await?;
         self.running.insert(name.clone(), started);
         Ok(())
-    }
-
-    /// A topology with the further settings of this cluster.
-    pub fn following(&self, topology: Arc<Topology>) -> LiveTopology {
-        let live = LiveTopology::new(topology);
-        live.set_additions(self.additions.clone());
-        live
     }
 
     /// What a node starts with. Its certificate is new, by the clock of `issuer`.
@@ -389,7 +378,6 @@ impl SimCluster {
             let reloaded =
                 node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
             node.topology().set(reloaded.topology);
-            node.topology().set_additions(self.additions.clone());
         }
         Ok(())
     }
@@ -411,7 +399,7 @@ impl SimCluster {
 
     /// The topology for a client, which [`SimCluster::reload_topology`] changes.
     pub fn live_topology(&mut self) -> LiveTopology {
-        let topology = self.following(self.topology.clone());
+        let topology = LiveTopology::new(self.topology.clone());
         self.of_clients.push(topology.clone());
         topology
     }

@@ -12,7 +12,6 @@
 #![deny(missing_docs)]
 
 pub mod env;
-pub mod internal;
 pub mod load;
 pub mod message;
 pub mod mutant;
@@ -33,14 +32,3 @@ pub use beam_model::{
     codec, command, database, error, fact, failure, graphs, identity, ids, own, set_hash, settings,
     shacl, space, term, time,
 };
-
-/// The old name of [`SetHash`].
-#[deprecated(note = "renamed to `SetHash`")]
-pub type Sum = SetHash;
-
-/// The old path of [`SetHash`].
-pub mod sum {
-    /// The old name of [`crate::SetHash`].
-    #[deprecated(note = "renamed to `beam_wire::SetHash`")]
-    pub type Sum = crate::SetHash;
-}

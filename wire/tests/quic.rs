@@ -6,8 +6,6 @@ use beam_certs::{Authority, days};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;
 use beam_wire::ids::LogIndex;
-use beam_wire::internal::PeerInternals;
-use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiQuery, ApiStatus};
 use beam_wire::message::hello::{Greeting, Hello};

@@ -5,9 +5,9 @@ use super::operation::Site;
 use super::profile::Profile;
 use anyhow::{Result, bail};
 use beam_control::health::diagnose;
+use beam_server::local::Local;
 use beam_server::local::checks::leader_datacenter;
 use beam_server::local::wan::Wan;
-use beam_server::local::{Local, LocalOptions};
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_wire::env::wan::EmulatedWan;
 use beam_wire::message::log::{Apply, Change};
@@ -90,18 +90,12 @@ impl Cluster {
             })
         });
         let home = tempfile::tempdir()?;
-        let (mut topology, mut options) = (topology(profile)?, LocalOptions::default());
+        let mut topology = topology(profile)?;
         if let Reads::Local { clock_error } = reads {
-            (topology.log.read_lease, options.additions.clock_error) = (true, clock_error);
+            (topology.log.local_reads, topology.log.clock_error) = (true, clock_error);
         }
-        let nodes = Local::start_with(
-            topology.clone(),
-            home.path(),
-            topology.dns.servers[0],
-            places,
-            options,
-        )
-        .await?;
+        let nodes =
+            Local::start(topology.clone(), home.path(), topology.dns.servers[0], places).await?;
         Ok(Cluster { nodes, wan, topology, log_nodes, _home: home })
     }
 

@@ -5,7 +5,6 @@ use crate::authority::{key_pair, leaf_params, new_key};
 use crate::certificate::Certificate;
 use crate::*;
 use beam_wire::database::{Grant, Principal};
-use beam_wire::internal::TlsInternals;
 use beam_wire::{Identity, Name};
 use rcgen::{CertificateParams, DnType, Issuer};
 

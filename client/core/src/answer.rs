@@ -69,10 +69,6 @@ pub struct QueryResult {
     pub summary: Summary,
 }
 
-/// The old name of [`QueryResult`].
-#[deprecated(note = "renamed to `QueryResult`")]
-pub type Everything = QueryResult;
-
 impl Answer {
     /// Receives the head and the first item after it. Until then, the query can be retried on
     /// another node.

@@ -33,18 +33,13 @@ impl Client {
     pub async fn backups(&self) -> Result<Vec<BackupStatus>, ClientError> {
         Ok(self.backup_details().await?.into_iter().map(|details| details.status).collect())
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(BackupCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// As [`Client::backups`], with whether the cluster owns each backup, and with what its writer
     /// is doing.
     ///
     /// # Errors
     /// As [`Client::api_load`].
-    async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
+    pub async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
         match self.ask_any(&ApiBackupDetails { archived: None }).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
             known => Ok(known?.backups),

@@ -9,9 +9,6 @@ use beam_certs::CredentialFiles;
 use beam_wire::command::Part;
 use beam_wire::database::{DatabaseName, DatabaseNameError};
 use beam_wire::env::{Env, Task};
-use beam_wire::internal::DirectoryFollowing;
-use beam_wire::internal::PeersInternals;
-use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
@@ -448,17 +445,13 @@ impl Client {
             _ => *newest = Some((version, now)),
         }
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(ClientInternals)]
-pub impl Client {
     /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and
     /// stores them.
     ///
     /// # Errors
     /// As [`Client::watch_certificate`].
-    fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
+    pub fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
         let Inner { env, peers, directory, certificate, .. } = self.inner();
         let renewing =
             files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
@@ -468,7 +461,7 @@ pub impl Client {
 
     /// Keeps its calls to a node of this process in memory. It must be called before the first
     /// call.
-    fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
+    pub fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
         self.inner.peers.share_process_with(node);
     }
 }

@@ -6,7 +6,6 @@
 use crate::client::lock;
 use crate::client::{Client, ClientOptions, DEFAULT_TIMEOUT};
 use crate::error::{ClientError, ConfigError};
-use crate::internal::ClientInternals;
 use beam_certs::CredentialFiles;
 use beam_wire::Name;
 use beam_wire::env::Env;

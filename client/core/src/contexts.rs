@@ -60,18 +60,13 @@ impl Client {
         let statement = of_url(&format!("DELETE WHERE {{ {} }}", context("?old")), url)?;
         Ok(self.update_statement(&statement, None, false).await?.0.version)
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(ContextCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// As [`Client::contexts`], for a load, which must not wait long for views that are behind or
     /// down. The error is a message.
     ///
     /// # Errors
     /// If no view answers in time.
-    async fn contexts_for_load(&self) -> Result<BTreeMap<String, String>, String> {
+    pub async fn contexts_for_load(&self) -> Result<BTreeMap<String, String>, String> {
         let client = self.within(ASK_TIMEOUT);
         match client.contexts(Position::Latest).await {
             Err(_) => client.contexts(Position::Recent).await.map_err(|error| error.to_string()),

@@ -8,7 +8,6 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::database::{self as catalog, DatabaseName, DatabaseNameError};
-use beam_wire::internal::EndpointInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::database::{
     ApiChangeDatabase, ApiDatabases, DatabaseChange, DatabaseList as Listed, InDatabase,
@@ -194,14 +193,9 @@ impl Client {
     pub(crate) fn in_database<C>(&self, request: C) -> Result<InDatabase<C>, ClientError> {
         Ok(InDatabase::new(self.own_database()?.clone(), request))
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(CatalogCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// The databases that the certificate in use grants. It sends nothing.
-    fn grant(&self) -> std::sync::Arc<beam_wire::database::Grant> {
+    pub fn grant(&self) -> std::sync::Arc<beam_wire::database::Grant> {
         self.inner().peers.endpoint().grant()
     }
 
@@ -209,7 +203,7 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::version_of`].
-    async fn catalog(&self, position: Position) -> Result<Listed, ClientError> {
+    pub async fn catalog(&self, position: Position) -> Result<Listed, ClientError> {
         let client = self.for_one_call();
         match client.ask_catalog(position, None).await {
             Err(ClientError::NodeTooOld { .. }) => {

@@ -3,7 +3,6 @@
 mod config;
 mod kind;
 
-use beam_wire::internal::CallErrorInternals;
 pub use config::ConfigError;
 pub use kind::ErrorKind;
 
@@ -369,13 +368,9 @@ impl ClientError {
             ClientError::Config(_) | ClientError::Endpoint(_) => None,
         }
     }
-}
 
-/// Methods of [`ClientError`] that are not part of the SDK.
-#[easy_ext::ext(ClientErrorInternals)]
-pub impl ClientError {
     /// The problem of the error that [`ClientError::code`] is taken from.
-    fn problem(&self) -> Option<&Problem> {
+    pub fn problem(&self) -> Option<&Problem> {
         match self {
             ClientError::Refused { error, .. }
             | ClientError::EpochChanged { error, .. }
@@ -388,7 +383,7 @@ pub impl ClientError {
     }
 
     /// Whether a working cluster has refused a write for its facts.
-    fn is_refusal(&self) -> bool {
+    pub fn is_refusal(&self) -> bool {
         matches!(self, ClientError::Violation(_))
             || matches!(
                 self.code(),

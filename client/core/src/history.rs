@@ -151,19 +151,14 @@ impl Client {
         })
         .await
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(HistoryCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one
     /// row. For the next page, take `until` and `listed` from [`HistoryRows::next`]. Api nodes of a
     /// release that knows no loads list each transaction.
     ///
     /// # Errors
     /// As [`Client::query`].
-    async fn history_rows(
+    pub async fn history_rows(
         &self,
         after: Option<Version>,
         until: Position,
@@ -190,7 +185,7 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::difference`].
-    async fn difference_of(
+    pub async fn difference_of(
         &self,
         load: Option<LoadId>,
         after: Version,

@@ -1,7 +1,5 @@
 //! The client of a cluster: all that the SDK `beam-client` exports, and the calls that only Beam's
 //! own programs make.
-//!
-//! Those are in the traits of [`internal`].
 
 #![deny(missing_docs)]
 
@@ -20,7 +18,6 @@ mod error;
 mod exposure;
 mod history;
 mod indexes;
-pub mod internal;
 mod load;
 mod named_load;
 mod nodes;
@@ -74,9 +71,6 @@ pub use transaction::{Committed, Done, Transaction, TransactionOutcome};
 pub use watch::{
     After, ChangeEvent, ChangePart, ChangeSet, ChangeSetKind, ChangeStream, FeedOptions, Watch,
 };
-
-#[allow(deprecated, reason = "released programs use the old names")]
-pub use self::{answer::Everything, load::Loaded, watch::Changed};
 
 pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::database::DatabaseName;

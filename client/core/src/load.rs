@@ -12,8 +12,6 @@ mod same_database;
 
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::internal::ClientErrorInternals;
-use crate::internal::NamedLoadCalls;
 use crate::named_load::NamedLoad;
 use crate::proof::{Proof, Written};
 use beam_wire::command::Builder;
@@ -117,10 +115,6 @@ pub enum LoadEvent<'a> {
         error: &'a ClientError,
     },
 }
-
-/// The old name of [`LoadProgress`].
-#[deprecated(note = "renamed to `LoadProgress`")]
-pub type Loaded = LoadProgress;
 
 /// A load failed. Committed transactions stay in the database. The whole load can be repeated,
 /// because inserting an existing fact has no effect.
@@ -408,18 +402,13 @@ impl Client {
         self.env().sleep(BATCH_PAUSE).await;
         Ok(())
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(FileLoadCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// As [`Client::load_with`], for the facts of one file of a load that the
     /// [history](Client::history_rows) lists as one row.
     ///
     /// # Errors
     /// As [`Client::load`].
-    async fn load_file<E>(
+    pub async fn load_file<E>(
         &self,
         load: &NamedLoad,
         file: &str,
@@ -439,7 +428,7 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::load`].
-    async fn load_files<E>(
+    pub async fn load_files<E>(
         &self,
         load: &NamedLoad,
         batches: impl Stream<Item = Result<(Builder, Vec<(String, u64)>), E>>,

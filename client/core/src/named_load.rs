@@ -7,8 +7,6 @@ use crate::load::LOADS_IN_FLIGHT;
 use crate::proof::Proof;
 use crate::reach::Changes;
 use beam_wire::command::Builder;
-use beam_wire::internal::PeerInternals;
-use beam_wire::internal::ReceiptInternals;
 use beam_wire::load::{LoadReceipt, SUBJECT};
 use beam_wire::message::Kind;
 use beam_wire::message::condition::Receipt;
@@ -77,19 +75,14 @@ impl Client {
         let born = self.version_of(Position::Latest).await?.version.index;
         Ok(Some(LoadId { born, random: self.env().random_u64() as u32 }))
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(NamedLoadCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts`
     /// is the number of its facts from `file`. None if the api nodes are of a release that knows no
     /// loads.
     ///
     /// # Errors
     /// As [`Client::version_of`].
-    async fn load_receipt(
+    pub async fn load_receipt(
         &self,
         load: &NamedLoad,
         file: &str,
@@ -114,7 +107,7 @@ pub impl Client {
     /// # Errors
     /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two
     /// days.
-    async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
+    pub async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
         let receipts = std::mem::take(&mut *lock(&load.receipts));
         let delete = |some: &[[Term; 3]]| {
             let mut deletes = Builder::new();
@@ -142,7 +135,7 @@ pub impl Client {
     /// # Errors
     /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`]
     /// if the history has none of its transactions; otherwise as [`Client::history`].
-    async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
+    pub async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
         self.ask_any(&ApiFindLoad { id }).await
     }
 }

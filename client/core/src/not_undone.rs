@@ -1,11 +1,9 @@
 //! The changes of shapes and settings that a revert leaves in effect.
 
-use crate::internal::HistoryCalls;
 use crate::{
     Client, ClientError, LoadId, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term,
     Version,
 };
-use beam_wire::internal::SubsetInternals;
 use beam_wire::settings::PREFIX;
 use beam_wire::{ClientRole, TermId};
 use std::collections::BTreeMap;
@@ -69,17 +67,12 @@ impl Client {
         let are_new_prefixes = changed.values().all(|adds_prefix| *adds_prefix);
         Ok((changes > 0).then_some(NotUndone { graph, changes, are_new_prefixes }))
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(NotUndoneCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// As [`Client::not_undone`], for [`Client::revert_of`].
     ///
     /// # Errors
     /// As [`Client::difference`].
-    async fn not_undone_of(
+    pub async fn not_undone_of(
         &self,
         load: Option<LoadId>,
         revert: &Revert,

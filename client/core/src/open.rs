@@ -9,9 +9,6 @@ use crate::error::{ClientError, time_limit};
 use crate::reach::Changes;
 use crate::report::Notice;
 use crate::statement::Statement;
-use beam_wire::internal::CallErrorInternals;
-use beam_wire::internal::CallerInternals;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::InDatabase;
 use beam_wire::message::notice::Omissions;
@@ -417,21 +414,16 @@ impl OpenTransaction {
             _ => ClientError::refused(node, error),
         }
     }
-}
 
-/// Methods of [`OpenTransaction`] that are not part of the SDK.
-#[easy_ext::ext(OpenTransactionInternals)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl OpenTransaction {
     /// As [`OpenTransaction::commit`], for a user who may only read. It is refused if the
     /// transaction has changes.
-    async fn commit_as_reader(self) -> Result<Version, ClientError> {
+    pub async fn commit_as_reader(self) -> Result<Version, ClientError> {
         self.commit_with_rights(false, CommitOptions::default()).await
     }
 
     /// As [`OpenTransaction::commit`], for a user whose rights may have changed. It is refused
     /// unless all steps are within them.
-    async fn commit_with_rights(
+    pub async fn commit_with_rights(
         self,
         may_write: bool,
         options: CommitOptions,

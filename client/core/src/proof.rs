@@ -154,21 +154,16 @@ impl Client {
             Err(unreachable) => unreachable,
         }
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(ProofCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// Checks that the log still has the transactions of a job.
     ///
     /// # Errors
     /// [`ClientError::EpochChanged`] if it has lost one; otherwise as [`Client::committed`].
-    async fn confirm(&self, proof: Proof, patience: Duration) -> Result<(), ClientError> {
+    pub async fn confirm(&self, proof: Proof, patience: Duration) -> Result<(), ClientError> {
         Box::pin(self.prove(Some(proof), &[], patience)).await.map(drop)
     }
 
-    /// Checks that the log still has a place that [`ProofCalls::prove_place`] has returned. A job
+    /// Checks that the log still has a place that [`Client::prove_place`] has returned. A job
     /// that reads one version in several requests ends with this.
     ///
     /// An api node passes a place unchecked while it knows no working log node. A node that is back
@@ -176,8 +171,8 @@ pub impl Client {
     /// the log, and a truncation.
     ///
     /// # Errors
-    /// As [`ProofCalls::prove_place`].
-    async fn confirm_place(&self, place: Place) -> Result<(), ClientError> {
+    /// As [`Client::prove_place`].
+    pub async fn confirm_place(&self, place: Place) -> Result<(), ClientError> {
         let deadline = self.env().now() + READMITTED_WITHIN;
         loop {
             // The leader comes back only if a log node has found the entry.
@@ -193,7 +188,7 @@ pub impl Client {
     ///
     /// # Errors
     /// [`ClientError::EpochChanged`] if the log has another entry there, or ends before it.
-    async fn prove_place(&self, place: Place) -> Result<Place, ClientError> {
+    pub async fn prove_place(&self, place: Place) -> Result<Place, ClientError> {
         let asking = self.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
             Box::pin(async move {
                 match peer.ask(&ApiPlace { place }, deadline).await {

@@ -6,7 +6,6 @@ use crate::error::ClientError;
 use crate::exposure::End;
 use crate::reach::Changes;
 use crate::statement::Statement;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::age::ApiAge;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiStatus, ApiStatusReply};
@@ -247,18 +246,13 @@ impl Client {
         };
         self.anywhere(Kind::ApiLoad, Changes::Nothing, ask).await
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(StatusCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// What each node has observed of its disks, its links and its process. Nodes that do not
     /// respond are missing, and so are those of a release without such reports.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
+    pub async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
         match self.ask_any(&ApiVitals).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
             reply => Ok(reply?.nodes),
@@ -270,7 +264,7 @@ pub impl Client {
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    async fn repairs(&self) -> Result<Repairs, ClientError> {
+    pub async fn repairs(&self) -> Result<Repairs, ClientError> {
         match self.ask_any(&ApiRepairs).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
             reply => reply,
@@ -281,7 +275,7 @@ pub impl Client {
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no log node answers within the timeout.
-    async fn standby_age(&self) -> Result<Option<std::time::Duration>, ClientError> {
+    pub async fn standby_age(&self) -> Result<Option<std::time::Duration>, ClientError> {
         self.ask_any(&ApiAge).await
     }
 
@@ -290,7 +284,7 @@ pub impl Client {
     /// # Errors
     /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports
     /// the check.
-    async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
+    pub async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
         self.ask_any(&request).await
     }
 
@@ -299,7 +293,7 @@ pub impl Client {
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
+    pub async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
         match self.ask_any(&NodeConfig::All).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
             reply => Ok(reply?.reports),

@@ -17,8 +17,6 @@ use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
-use beam_wire::internal::CallErrorInternals;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::{Call, Kind};

@@ -8,7 +8,6 @@ use crate::error::ClientError;
 use crate::history::ended_early;
 use crate::reach::Changes;
 use beam_wire::failure::Panics;
-use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::history::{ApiRevert, Revert, RevertReply, Reverted};
 use beam_wire::message::loads::LoadId;
 use beam_wire::message::request::{RevertOptions, RevertRequest};
@@ -140,17 +139,12 @@ impl Client {
         let (_, version) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
         Ok(Reverted { version, ..reverted })
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(RevertCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// What [`Client::revert_of`] would change now.
     ///
     /// # Errors
     /// As [`Client::plan_revert`].
-    async fn plan_revert_of(
+    pub async fn plan_revert_of(
         &self,
         load: Option<LoadId>,
         revert: &Revert,
@@ -163,7 +157,7 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::revert`].
-    async fn revert_of(
+    pub async fn revert_of(
         &self,
         load: Option<LoadId>,
         revert: &Revert,

@@ -53,22 +53,17 @@ impl Client {
         let timed_out = |_| Err(CallError::never(Code::Deadline, "the node does not answer"));
         (node.node.clone(), env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out))
     }
-}
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(RunningCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
     /// Asks each api node for its open transactions. An admin of all databases gets all of them,
     /// and any other client those that it has begun. A client that acts [for a
     /// user](Client::on_behalf_of) gets only those of that user.
-    async fn open_transactions(&self) -> Vec<NodeTransactions> {
+    pub async fn open_transactions(&self) -> Vec<NodeTransactions> {
         self.ask_api_nodes(ApiTransactions { user: self.user.clone(), cancel: None }).await
     }
 
     /// Rolls back a transaction that [`Client::open_transactions`] has listed, unless its commit
     /// has begun. Its api node returns its record.
-    async fn cancel_transaction(&self, id: u64) -> Vec<NodeTransactions> {
+    pub async fn cancel_transaction(&self, id: u64) -> Vec<NodeTransactions> {
         self.ask_api_nodes(ApiTransactions { user: self.user.clone(), cancel: Some(id) }).await
     }
 }

@@ -3,7 +3,6 @@
 use crate::answer::{Answer, QueryResult};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
-use crate::proof::ProofCalls;
 use crate::report::UpdateReport;
 use crate::statement::Statement;
 use crate::transaction::{Committed, Transaction};

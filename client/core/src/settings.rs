@@ -3,8 +3,6 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
-use beam_wire::internal::IsolationInternals;
-use beam_wire::internal::RulesetInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;

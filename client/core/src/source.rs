@@ -29,15 +29,12 @@ pub struct Advance {
     pub to: String,
 }
 
-/// Methods of [`Client`] that are not part of the SDK.
-#[easy_ext::ext(SourceCalls)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Client {
+impl Client {
     /// The latest version, and the position of a source at that version.
     ///
     /// # Errors
     /// As [`Client::query_all`].
-    async fn source_position(
+    pub async fn source_position(
         &self,
         source: &str,
     ) -> Result<(Version, Option<String>), ClientError> {
@@ -51,7 +48,7 @@ pub impl Client {
     /// # Errors
     /// As [`BulkTransaction::commit_within`]. After an unknown outcome, go on from
     /// [`Client::source_position`].
-    async fn commit_advance(
+    pub async fn commit_advance(
         &self,
         mut transaction: BulkTransaction,
         advance: &Advance,

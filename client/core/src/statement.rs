@@ -263,16 +263,14 @@ fn may_begin_url(rest: &[u8]) -> bool {
         || word.eq_ignore_ascii_case(b"SILENT")
 }
 
-/// Methods of [`Statement`] that are not part of the SDK.
-#[easy_ext::ext(StatementInternals)]
-pub impl Statement {
+impl Statement {
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
-    fn template_graphs(&self) -> &TemplateGraphs {
+    pub fn template_graphs(&self) -> &TemplateGraphs {
         &self.template_graphs
     }
 
-    /// Sets [`StatementInternals::template_graphs`].
-    fn set_template_graphs(&mut self, graphs: TemplateGraphs) {
+    /// Sets [`Statement::template_graphs`].
+    pub fn set_template_graphs(&mut self, graphs: TemplateGraphs) {
         self.template_graphs = graphs;
     }
 }

@@ -56,10 +56,6 @@ pub struct ChangeSet {
     pub facts: Vec<FactChange>,
 }
 
-/// The old name of [`ChangeSet`].
-#[deprecated(note = "renamed to `ChangeSet`")]
-pub type Changed = ChangeSet;
-
 impl Client {
     /// Starts a change stream after a version: that of a query result ([`crate::Answer::version`]),
     /// or of the last processed change set. No request is sent before the first [`Watch::next`].

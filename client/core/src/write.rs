@@ -17,13 +17,11 @@
 use crate::client::{Client, lock};
 use crate::copies::Copies;
 use crate::error::ClientError;
-use crate::internal::ClientErrorInternals;
 use crate::reach::Changes;
 use crate::report::UpdateReport;
 use crate::statement::Statement;
 use beam_wire::command::{Builder, Bulk, Command, Transact, Verdict};
 use beam_wire::env::Env;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiCommitted, CommittedReply, Effect, Outcome, TransactReply};
 use beam_wire::message::database::InDatabase;

@@ -7,7 +7,6 @@ use crate::write::{
 };
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
 use beam_wire::database::Envelope;
-use beam_wire::internal::BulkInternals;
 use beam_wire::message::api::TransactReply;
 use beam_wire::message::request::TransactRequest;
 use beam_wire::probe::{Bug, is_planted};

@@ -7,7 +7,6 @@ use super::outcomes::Sent;
 use super::untyped::{AnyQuestion, Results};
 use super::{Fanout, Tally, Topic};
 use beam_wire::failure::Panics;
-use beam_wire::internal::CallErrorInternals;
 use beam_wire::resilience::Outcome;
 use beam_wire::{CallError, Code, Name, Range, Version};
 use futures::future::try_join_all;

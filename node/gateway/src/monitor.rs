@@ -8,7 +8,6 @@ use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::tls::Tls;
 use beam_client::Client;
-use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Gathered, Health, Reports, diagnose, gather};
 use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::metrics::Failure;

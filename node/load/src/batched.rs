@@ -15,11 +15,6 @@ use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, SHAPES_GR
 use beam_client::{LoadError, LoadOptions, LoadProgress, Statement};
 use beam_client_core::LoadId;
 use beam_client_core::NamedLoad;
-use beam_client_core::internal::ClientErrorInternals;
-use beam_client_core::internal::ContextCalls;
-use beam_client_core::internal::FileLoadCalls;
-use beam_client_core::internal::NamedLoadCalls;
-use beam_client_core::internal::ProofCalls;
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::read::{FileNumber, Numbering, Progress, Quad, Quads, file_name};
 use beam_wire::own::own_statement;

@@ -2,7 +2,6 @@
 
 use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
 use beam_client_core::NamedLoad;
-use beam_client_core::internal::FileLoadCalls;
 use beam_rdf::batch::{Batch, BatchError, Batches, FactPosition};
 use futures::TryStreamExt;
 

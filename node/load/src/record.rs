@@ -8,7 +8,6 @@
 //! still begins with the same facts.
 
 use beam_client::{Client, ClientError};
-use beam_client_core::internal::ProofCalls;
 use beam_client_core::{LoadId, Proof};
 use beam_rdf::batch::FactPosition;
 use beam_rdf::write::text;

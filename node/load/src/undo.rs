@@ -2,7 +2,6 @@
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, OnConflict, Revert, Subset};
-use beam_client_core::internal::{NamedLoadCalls, RevertCalls};
 use beam_client_core::{LoadId, LoadSpan};
 use std::time::Duration;
 

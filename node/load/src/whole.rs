@@ -9,7 +9,6 @@ use crate::transaction::{Bulk, ReadFile, ReplaceError, add, replace};
 use anyhow::{Context, Result, bail};
 use beam_client::{BulkTransaction, Client, ClientError, Receipt, SHAPES_GRAPH};
 use beam_client_core::NamedLoad;
-use beam_client_core::internal::NamedLoadCalls;
 use beam_rdf::read::ReadError;
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term};

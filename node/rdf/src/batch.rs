@@ -9,7 +9,6 @@ mod fill;
 use super::read::{CHUNK_BYTES, Quad, Quads, ReadError};
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
-use beam_wire::internal::{BuilderInternals, EnvInternals};
 use fill::{Filled, Outcome, Piece, Rules};
 use futures::stream::{self, Stream, StreamExt};
 use std::collections::VecDeque;

@@ -469,7 +469,7 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
         Ok(Command::Genesis(genesis)) => Some(genesis.format),
         _ => None,
     };
-    options.local_reads = topology.log.read_lease;
+    options.local_reads = topology.log.local_reads;
     let round_trip = |n: &topology::Node| match n.datacenter == node.datacenter {
         true => Some((n.name.clone(), Duration::ZERO)),
         false => Some((n.name.clone(), topology.round_trip(&node.datacenter, &n.datacenter)?)),

@@ -12,7 +12,6 @@ use super::whole::Origin;
 use beam_segments::keys::orders;
 use beam_segments::{Builder, Lifetimes, NEVER, Order, Segment, Table};
 use beam_wire::database::Catalog;
-use beam_wire::internal::FactInternals;
 use beam_wire::probe::{Branch, reached};
 use beam_wire::{LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;

@@ -12,7 +12,6 @@
 use super::state::State;
 use super::{Layer, Result, Snapshot};
 use beam_segments::{Order, Segment, Table};
-use beam_wire::internal::FactInternals;
 use beam_wire::term::Family;
 use beam_wire::{Fact, TermId};
 use serde::{Deserialize, Serialize};

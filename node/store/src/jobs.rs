@@ -17,7 +17,6 @@ use crate::disk_space::{Reserve, SEGMENT_ONE_IN};
 use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
 use beam_wire::LogIndex;
 use beam_wire::env::Size;
-use beam_wire::internal::SizesInternals;
 use beam_wire::probe::{Branch, reached};
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -134,11 +134,7 @@ impl Cluster {
                 directory.path(),
                 dns,
                 wan,
-                LocalOptions {
-                    sizes: sizes.clone(),
-                    cores: Some(cores),
-                    ..LocalOptions::default()
-                },
+                LocalOptions { sizes: sizes.clone(), cores: Some(cores) },
             )
             .await
             .unwrap();

@@ -12,7 +12,6 @@ use beam_store::{
     FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions,
 };
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::internal::PatternInternals;
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
 use beam_wire::{Code, DatabaseId, Fact, LogIndex, Range, Space, TermId, TransactionId};

@@ -58,7 +58,7 @@ impl Wear<'_> {
         use Incident::*;
         let Wear { site, chance, event } = self;
         let voters = self.voters().await?;
-        site.cluster.borrow_mut().additions.compare_every = Duration::from_secs(60);
+        site.edit_topology(|topology| topology.view.compare_every = Some(Duration::from_secs(60)));
         add_spares(site, chance).await?;
         repair::make_machines_fast(site);
         self.until("the spares have joined", |_| true).await?;

@@ -6,7 +6,6 @@ use beam_control::health::gather;
 use beam_server::local::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
-use beam_wire::internal::DirectoryInternals;
 use beam_wire::message::node::NodeRenewals;
 use beam_wire::{ClientRole, Name, Position, Role};
 use std::time::Duration;

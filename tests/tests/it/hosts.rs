@@ -2,7 +2,6 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, Position, Term};
-use beam_client_core::internal::StatusCalls;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_server::node::NotReady;
 use beam_testbed::{TopologyBuilder, eventually, name};

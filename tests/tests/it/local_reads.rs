@@ -14,7 +14,7 @@ fn a_stopped_clock_makes_queries_stale_but_decides_no_write() {
     with_large_stack(|| {
         SimWorld::run(1, |world| async move {
             let mut cluster =
-                SimCluster::start(world.clone(), 0.0, |topology| topology.log.read_lease = true)
+                SimCluster::start(world.clone(), 0.0, |topology| topology.log.local_reads = true)
                     .await?;
             let (env, topology) = (cluster.env(), cluster.topology.clone());
             let clients = cluster.clients(PATIENCE).await?;

@@ -3,7 +3,6 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
-use beam_client_core::internal::StatusCalls;
 use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_tests::{SimCluster, seconds, with_large_stack};

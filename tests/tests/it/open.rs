@@ -7,7 +7,6 @@ use beam_client::{
     Builder, Client, ClientError, Edit, GraphSet, Graphs, OpenTransaction, Position, Row, Scope,
     Statement,
 };
-use beam_client_core::internal::OpenTransactionInternals;
 use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_tests::{SimCluster, ms, seconds, with_large_stack};

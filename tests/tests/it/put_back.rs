@@ -4,7 +4,6 @@
 use crate::patches::follow;
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, ClientError, LoadError, Position, Term, Version};
-use beam_client_core::internal::ProofCalls;
 use beam_disk::sim::{Loss, SimDisk};
 use beam_load::patch::AtEnd;
 use beam_testbed::{name, partition};

@@ -400,8 +400,7 @@ fn only_the_wire_converts_placeholders_of_host_names() {
 
 #[test]
 fn no_item_is_hidden() {
-    let rule = "put what only Beam's programs need into a trait of the module `internal`";
-    assert_none(rule, violations(&product(), &["doc(hidden)"], &[]));
+    assert_none("public items are documented", violations(&product(), &["doc(hidden)"], &[]));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
-use beam_client_core::internal::StatusCalls;
 use beam_control::verify::compare::What;
 use beam_control::verify::{Report, verify};
 use beam_disk::Disk;
@@ -54,7 +53,7 @@ impl Story {
         };
         let mut cluster = SimCluster::start(world, 0.0, change).await?;
         // It counts for the views that are started again.
-        cluster.additions.compare_every = 2 * PATIENCE;
+        std::sync::Arc::make_mut(&mut cluster.topology).view.compare_every = Some(2 * PATIENCE);
         let env = cluster.env();
         let clients = cluster.clients(PATIENCE).await?;
         let home = cluster.topology.datacenters[0].clone();
@@ -308,7 +307,7 @@ fn a_divergent_view_is_identified_by_its_replicas() {
             );
 
             // Without an operator, it is rebuilt at its next comparison.
-            story.env.sleep(story.cluster.additions.compare_every + PATIENCE).await;
+            story.env.sleep(3 * PATIENCE).await;
             story.all_agree(true).await?;
             let repairs = story.home().repairs().await?.records;
             let repairs = Vec::from_iter(repairs.iter().map(beam_control::repairs::sentence));

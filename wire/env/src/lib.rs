@@ -18,7 +18,6 @@ mod control;
 mod crypto;
 mod dns;
 pub mod files;
-pub mod internal;
 mod random;
 pub mod runtime;
 mod sharded;
@@ -40,8 +39,6 @@ pub use dns::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
 pub use sharded::{SHARDS, Sharded};
 pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
-#[allow(deprecated, reason = "released programs use the old name")]
-pub use tasks::Ended;
 pub use tasks::off_network;
 pub use tasks::{Task, TaskExit, Tasks};
 pub use trace::TraceContext;
@@ -339,10 +336,6 @@ impl Env {
         }
     }
 
-    /// Does nothing. The method remains so that programs which call it still compile.
-    #[deprecated(note = "threads no longer poll: remove the call")]
-    pub fn busy_poll(&self, _duration: Duration) {}
-
     /// Whether this is a simulation, with virtual time.
     pub fn is_simulated(&self) -> bool {
         !matches!(self.inner.clock, Clock::System)
@@ -381,13 +374,9 @@ impl Env {
     pub fn try_current() -> Option<Env> {
         CURRENT.try_with(Env::clone).ok()
     }
-}
 
-/// Methods of [`Env`] that are not part of the SDK.
-#[easy_ext::ext(EnvInternals)]
-pub impl Env {
     /// The number of cores that this process may use. A simulation has one.
-    fn cores(&self) -> usize {
+    pub fn cores(&self) -> usize {
         if self.is_simulated() {
             1
         } else {

@@ -258,14 +258,10 @@ impl Sizes {
             .filter(|size| !self.0[*size as usize].1.load(Relaxed))
             .collect()
     }
-}
 
-/// Methods of [`Sizes`] that are not part of the SDK.
-#[easy_ext::ext(SizesInternals)]
-pub impl Sizes {
     /// A count, or a size if that is smaller. The size then counts as reached.
     #[inline]
-    fn limit(&self, size: Size, count: usize) -> usize {
+    pub fn limit(&self, size: Size, count: usize) -> usize {
         if self.is_exceeded(size, count) { self.get(size) } else { count }
     }
 }

@@ -33,10 +33,6 @@ pub struct TaskExit {
     pub why: String,
 }
 
-/// The old name of [`TaskExit`].
-#[deprecated(note = "renamed to `TaskExit`")]
-pub type Ended = TaskExit;
-
 /// A handle of a running task. Dropping it aborts the task, unless it was detached
 /// ([`Task::detach`]).
 #[must_use = "dropping the handle aborts the task: keep it, or detach it"]
@@ -232,14 +228,10 @@ impl Tasks {
     pub fn panics(&self) -> u64 {
         self.shared.state().panics
     }
-}
 
-/// Methods of [`Tasks`] that are not part of the SDK.
-#[easy_ext::ext(TasksInternals)]
-pub impl Tasks {
     /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends
     /// without waiting, nothing is spawned.
-    fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
+    pub fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
         if self.is_killed() {
             return;
         }
@@ -253,7 +245,7 @@ pub impl Tasks {
     }
 
     /// Counts and logs a panic that the caller has caught.
-    fn caught(&self, name: &str, panic: &(dyn Any + Send)) {
+    pub fn caught(&self, name: &str, panic: &(dyn Any + Send)) {
         self.shared.state().panics += 1;
         tracing::error!("{name} panicked: {}", panic_text(panic));
     }

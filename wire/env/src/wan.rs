@@ -111,7 +111,7 @@ struct SocketsIn<P> {
 
 impl<P: Place> Sockets for SocketsIn<P> {
     fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        let socket = bind(&self.wan.emulation, env, address, |_| self.place.clone())?;
+        let socket = bind(&self.wan.emulation, env, address, self.place.clone())?;
         let port = socket.local_addr()?.port();
         self.wan
             .ports
@@ -119,56 +119,5 @@ impl<P: Place> Sockets for SocketsIn<P> {
             .unwrap_or_else(PoisonError::into_inner)
             .insert(port, self.place.clone());
         Ok(socket)
-    }
-}
-
-/// A WAN in which every address is a place of its own. [`EmulatedWan`] knows places, and more
-/// properties of links.
-#[deprecated(note = "use `EmulatedWan`")]
-#[derive(Clone)]
-pub struct WanSockets {
-    emulation: Arc<Emulation<SocketAddr>>,
-}
-
-#[allow(deprecated, reason = "released programs use it")]
-impl WanSockets {
-    /// A WAN with unlimited bandwidth. `one_way` returns the delay from one address to another.
-    pub fn new(
-        one_way: impl Fn(SocketAddr, SocketAddr) -> Duration + Send + Sync + 'static,
-    ) -> Self {
-        Self::with_bandwidth(one_way, None)
-    }
-
-    /// A WAN whose links with a delay have limited bandwidth, in each direction.
-    ///
-    /// # Panics
-    /// If the operating system allows no further thread.
-    pub fn with_bandwidth(
-        one_way: impl Fn(SocketAddr, SocketAddr) -> Duration + Send + Sync + 'static,
-        bytes_per_second: Option<f64>,
-    ) -> Self {
-        let link = move |from: &SocketAddr, to: &SocketAddr| {
-            let one_way = one_way(*from, *to);
-            (!one_way.is_zero()).then_some(Link { one_way, bytes_per_second, ..Link::default() })
-        };
-        Self { emulation: Emulation::start(Some, link).expect("a thread can be started") }
-    }
-
-    /// Starts a network partition between two groups: all packets between them are dropped,
-    /// including those in flight.
-    pub fn part(&self, these: &[SocketAddr], those: &[SocketAddr]) {
-        self.emulation.part(these, those);
-    }
-
-    /// Ends all network partitions.
-    pub fn heal(&self) {
-        self.emulation.heal();
-    }
-}
-
-#[allow(deprecated, reason = "released programs use it")]
-impl Sockets for WanSockets {
-    fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        bind(&self.emulation, env, address, |bound| bound)
     }
 }

@@ -55,19 +55,15 @@ impl Fact {
             Space::Term => panic!("the term space has no facts"),
         }
     }
-}
 
-/// Methods of [`Fact`] that are not part of the SDK.
-#[easy_ext::ext(FactInternals)]
-pub impl Fact {
     /// What a view sends from its object space in place of all facts with a predicate and a
     /// *frequent* object. Those are only in the subject space. No real fact has its subject.
-    fn referral(predicate: TermId, object: TermId) -> Fact {
+    pub fn referral(predicate: TermId, object: TermId) -> Fact {
         Fact { subject: TermId::DEFAULT_GRAPH, predicate, object, graph: TermId::DEFAULT_GRAPH }
     }
 
     /// Whether it is a [referral](Fact::referral).
-    fn is_referral(&self) -> bool {
+    pub fn is_referral(&self) -> bool {
         self.subject == TermId::DEFAULT_GRAPH
     }
 }
@@ -92,14 +88,10 @@ impl Pattern {
             && self.object.is_none_or(|o| o == fact.object)
             && self.graph.matches(&fact.graph)
     }
-}
 
-/// Methods of [`Pattern`] that are not part of the SDK.
-#[easy_ext::ext(PatternInternals)]
-pub impl Pattern {
     /// The part of this pattern that a [referral](Fact::referral) stands for; none if the fact is
     /// no referral for it.
-    fn referred(&self, referral: &Fact) -> Option<Pattern> {
+    pub fn referred(&self, referral: &Fact) -> Option<Pattern> {
         let concerns_it = referral.is_referral()
             && Pattern { subject: None, graph: GraphPattern::Any, ..*self }.matches(referral);
         concerns_it.then_some(Pattern {

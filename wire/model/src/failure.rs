@@ -8,29 +8,27 @@ use crate::previous_release::{FENCED, HANDLER, PANICKED, UNWRITTEN};
 use crate::{CallError, Code, Problem};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Methods of [`CallError`] that are not part of the SDK.
-#[easy_ext::ext(CallErrorInternals)]
-pub impl CallError {
+impl CallError {
     /// The refusal of a write by a cluster that has a successor.
-    fn fenced(why: impl std::fmt::Display) -> CallError {
+    pub fn fenced(why: impl std::fmt::Display) -> CallError {
         CallError::never(Code::Unsupported, format!("{FENCED}, because {why}"))
             .with_problem(Problem::Fenced)
     }
 
     /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have
     /// come before the fence.
-    fn is_fenced(&self) -> bool {
+    pub fn is_fenced(&self) -> bool {
         self.code == Code::Unsupported && self.is(&Problem::Fenced)
     }
 
     /// The error of a handler that has panicked. Another node has other files, and may succeed.
-    fn panicked(call: impl std::fmt::Display) -> CallError {
+    pub fn panicked(call: impl std::fmt::Display) -> CallError {
         CallError::elsewhere(Code::Internal, format!("{HANDLER}{call}{PANICKED}"))
             .with_problem(Problem::Panicked)
     }
 
     /// Whether a node has panicked under the call.
-    fn is_panic(&self) -> bool {
+    pub fn is_panic(&self) -> bool {
         self.code == Code::Internal
             && matches!(
                 self.problem,
@@ -39,19 +37,19 @@ pub impl CallError {
     }
 
     /// Whether the request was given up after its second panic.
-    fn is_repeated_panic(&self) -> bool {
+    pub fn is_repeated_panic(&self) -> bool {
         self.is_panic() && !self.is_retryable()
     }
 
     /// Adds that a panic or a timeout has ended an update before its api node sent a change to the
     /// log.
-    fn unwritten(self) -> CallError {
+    pub fn unwritten(self) -> CallError {
         let problem = Some(Problem::Unwritten { has_panicked: self.is_panic() });
         CallError { message: self.message + UNWRITTEN, problem, ..self }
     }
 
     /// Whether the error is [`CallError::unwritten`].
-    fn is_unwritten(&self) -> bool {
+    pub fn is_unwritten(&self) -> bool {
         matches!(self.code, Code::Internal | Code::Deadline)
             && matches!(self.problem, Some(Problem::Unwritten { .. }))
     }

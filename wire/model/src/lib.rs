@@ -14,7 +14,6 @@ pub mod failure;
 pub mod graphs;
 pub mod identity;
 pub mod ids;
-pub mod internal;
 pub mod own;
 pub mod partitioning;
 pub mod previous_release;

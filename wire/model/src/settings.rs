@@ -241,13 +241,9 @@ impl Ruleset {
             Ruleset::RdfsPlus | Ruleset::Owl => Inference::Owl,
         }
     }
-}
 
-/// Methods of [`Ruleset`] that are not part of the SDK.
-#[easy_ext::ext(RulesetInternals)]
-pub impl Ruleset {
     /// The one that the values of the setting name together.
-    fn of_values(values: &[TermId]) -> Ruleset {
+    pub fn of_values(values: &[TermId]) -> Ruleset {
         let is_named =
             |ruleset: &Ruleset| values.contains(&TermId::of(&Term::string(ruleset.name())));
         [Ruleset::RdfsPlus, Ruleset::Owl, Ruleset::Rdfs]
@@ -325,13 +321,9 @@ impl Isolation {
             Isolation::ReadCommitted => "read-committed",
         }
     }
-}
 
-/// Methods of [`Isolation`] that are not part of the SDK.
-#[easy_ext::ext(IsolationInternals)]
-pub impl Isolation {
     /// The level that a value of the setting names.
-    fn of_value(value: TermId) -> Isolation {
+    pub fn of_value(value: TermId) -> Isolation {
         Isolation::ALL
             .into_iter()
             .find(|level| TermId::of(&Term::string(level.name())) == value)
@@ -339,7 +331,7 @@ pub impl Isolation {
     }
 
     /// The pattern of the setting.
-    fn pattern() -> Pattern {
+    pub fn pattern() -> Pattern {
         let (subject, predicate) = (RESERVED.settings, TermId::of(&Term::Iri(ISOLATION.into())));
         Pattern {
             subject: Some(subject),

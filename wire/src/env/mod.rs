@@ -3,8 +3,6 @@
 
 pub mod dns;
 
-#[allow(deprecated, reason = "released programs use the old name")]
-pub use beam_env::Ended;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
 pub use beam_env::{

@@ -1,7 +1,6 @@
 //! The sites whose newest version is not the newest one of their database.
 
 use super::notice::Noticed;
-use crate::internal::CallErrorInternals;
 use crate::previous_release::STANDBY;
 use crate::{CallError, Code, Problem, Version};
 use serde::{Deserialize, Serialize};

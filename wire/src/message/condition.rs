@@ -99,18 +99,14 @@ impl Receipt {
     pub fn has_predicate(predicate: &Term) -> bool {
         matches!(predicate, Term::Iri(iri) if iri.starts_with(SHELF_PREFIX))
     }
-}
 
-/// Methods of [`Receipt`] that are not part of the SDK.
-#[easy_ext::ext(ReceiptInternals)]
-pub impl Receipt {
     /// The shelf for the receipts of a day. Gateways empty it on the second day after.
-    fn shelf_at(unix_time: Duration) -> u8 {
+    pub fn shelf_at(unix_time: Duration) -> u8 {
         (unix_time.as_secs() / DAY_SECONDS % SHELVES) as u8
     }
 
     /// The first receipt that a transaction inserts.
-    fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
+    pub fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
         let graph = Receipt::graph();
         let term = |position: u32| &terms[position as usize];
         let mut receipts =

@@ -61,25 +61,21 @@ impl Subset {
     pub fn with_settings(self) -> Subset {
         Subset { graph: self.graph.or_else(|| Some(every_graph())), ..self }
     }
-}
 
-/// Methods of [`Subset`] that are not part of the SDK.
-#[easy_ext::ext(SubsetInternals)]
-pub impl Subset {
     /// The graph that it names; none for all graphs.
-    fn only_graph(&self) -> Option<&Term> {
+    pub fn only_graph(&self) -> Option<&Term> {
         self.graph.as_ref().filter(|graph| **graph != every_graph())
     }
 
     /// Whether it is the result of [`Subset::with_settings`] for all graphs.
-    fn has_every_graph(&self) -> bool {
+    pub fn has_every_graph(&self) -> bool {
         self.graph == Some(every_graph())
     }
 
     /// Whether a revert by an admin's client selects the settings and the shapes among these facts.
     /// A client that acts for a user must ask for that, by naming their graph or by
     /// [`Subset::with_settings`].
-    fn reverts_settings(&self, user: Option<&Name>) -> bool {
+    pub fn reverts_settings(&self, user: Option<&Name>) -> bool {
         user.is_none() || self.graph.is_some()
     }
 }

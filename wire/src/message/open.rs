@@ -37,18 +37,14 @@ impl TransactionKey {
     pub fn node(&self) -> &Name {
         &self.node
     }
-}
 
-/// Methods of [`TransactionKey`] that are not part of the SDK.
-#[easy_ext::ext(TransactionKeyInternals)]
-pub impl TransactionKey {
     /// The key of a transaction that an api node begins at a recent version.
-    fn new(node: Name, began: Version, secret: u128) -> Self {
+    pub fn new(node: Name, began: Version, secret: u128) -> Self {
         TransactionKey { node, began, secret }
     }
 
     /// A recent version at the beginning of the transaction. The transaction may read a newer one.
-    fn began(&self) -> Version {
+    pub fn began(&self) -> Version {
         self.began
     }
 }

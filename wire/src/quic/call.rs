@@ -75,20 +75,15 @@ impl<C: Call> Caller<C> {
     pub fn split(self) -> (ItemWriter<C>, ReplyReader<C>) {
         (self.items, self.replies)
     }
-}
 
-/// Methods of [`Caller`] that are not part of the SDK.
-#[easy_ext::ext(CallerInternals)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl<C: Call> Caller<C> {
     /// As [`Caller::next`], without decoding the reply.
-    async fn next_encoded(&mut self) -> Result<Option<bytes::Bytes>, CallError> {
+    pub async fn next_encoded(&mut self) -> Result<Option<bytes::Bytes>, CallError> {
         self.replies.replies.receive().await
     }
 
     /// The bytes of further replies that have been read. While they grow, the peer is alive,
     /// however long a reply takes.
-    fn pending_bytes(&self) -> usize {
+    pub fn pending_bytes(&self) -> usize {
         self.replies.replies.pending_bytes()
     }
 }

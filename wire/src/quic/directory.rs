@@ -29,7 +29,6 @@ use crate::identity::Role;
 use crate::ids::Name;
 use crate::topology::Address;
 use crate::topology::{LiveTopology, service_name};
-pub use follow::DirectoryFollowing;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
@@ -122,10 +121,6 @@ fn by_reason(why: &[String]) -> String {
     };
     reasons.iter().map(text).collect::<Vec<_>>().join("; ")
 }
-
-/// The old name of [`DiscoveryError`].
-#[deprecated(note = "renamed to `DiscoveryError`")]
-pub type NobodyKnown = DiscoveryError;
 
 /// The discovered nodes, kept up to date in the background. Clones share them; dropping the last
 /// one ends the background tasks.
@@ -290,13 +285,9 @@ impl Directory {
         };
         Err(DiscoveryError { why: table.services.iter().map(why).collect() })
     }
-}
 
-/// Methods of [`Directory`] that are not part of the SDK.
-#[easy_ext::ext(DirectoryInternals)]
-pub impl Directory {
     /// All nodes, ordered by name. A node with several roles is returned once.
-    fn all_nodes(&self) -> Vec<NodeAddress> {
+    pub fn all_nodes(&self) -> Vec<NodeAddress> {
         let table = self.known.table();
         let nodes = table.services.values().flat_map(|service| &service.nodes);
         let by_name: BTreeMap<_, _> = nodes.map(|node| (&node.node, node)).collect();

@@ -7,7 +7,6 @@ use super::frame::reason;
 use crate::database::Grant;
 use crate::env::{Env, Watched};
 use crate::identity::Identity;
-use crate::internal::TlsInternals;
 use beam_env::transmit::TransmitBy;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{AsyncUdpSocket, VarInt};
@@ -271,13 +270,9 @@ impl Endpoint {
     pub(super) async fn accept(&self) -> Option<quinn::Incoming> {
         self.shared.quinn.accept().await
     }
-}
 
-/// Methods of [`Endpoint`] that are not part of the SDK.
-#[easy_ext::ext(EndpointInternals)]
-pub impl Endpoint {
     /// The databases that the certificate in use grants.
-    fn grant(&self) -> Arc<Grant> {
+    pub fn grant(&self) -> Arc<Grant> {
         self.shared.tls.lock().expect("assigning does not panic").grant.clone()
     }
 }

@@ -36,8 +36,6 @@ mod stream;
 pub mod untyped;
 
 pub use call::{CallOptions, Caller, ItemWriter, ReplyReader};
-#[allow(deprecated, reason = "released programs use the old name")]
-pub use directory::NobodyKnown;
 pub use directory::{Directory, DirectoryOptions, DiscoveryError, NodeAddress};
 pub use endpoint::{Endpoint, EndpointError, EndpointOptions};
 pub use frame::{FRAME_BYTES_MAX, REPLY_BYTES_MAX, TraceContext};

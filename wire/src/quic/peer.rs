@@ -179,35 +179,30 @@ impl Peer {
     pub fn close(&self, why: &str) {
         self.connection.close(reason::DONE, why.as_bytes());
     }
-}
 
-/// Methods of [`Peer`] that are not part of the SDK.
-#[easy_ext::ext(PeerInternals)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Peer {
     /// The databases that the certificate of the peer grants.
-    fn grant(&self) -> &Arc<Grant> {
+    pub fn grant(&self) -> &Arc<Grant> {
         &self.grant
     }
 
     /// The calls and options that the peer serves.
-    fn support(&self) -> &Arc<Support> {
+    pub fn support(&self) -> &Arc<Support> {
         &self.support
     }
 
     /// The certificate of the peer, as [`CheckAgain`](super::CheckAgain) gets it.
-    fn certificate(&self) -> Option<CertificateDer<'static>> {
+    pub fn certificate(&self) -> Option<CertificateDer<'static>> {
         certificate(self.connection()).ok()
     }
 
     /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up
     /// their caller by blocking.
-    fn for_hedged_calls(self) -> Peer {
+    pub fn for_hedged_calls(self) -> Peer {
         Peer { start: Start::InTask, ..self }
     }
 
     /// Starts a call without items, and returns its encoded replies.
-    async fn call_encoded(
+    pub async fn call_encoded(
         &self,
         request: Encoded,
         deadline: Instant,
@@ -219,7 +214,7 @@ pub impl Peer {
     }
 
     /// As [`Peer::ask`], on encoded messages.
-    fn ask_encoded(
+    pub fn ask_encoded(
         &self,
         request: Encoded,
         deadline: Instant,
@@ -242,13 +237,13 @@ pub impl Peer {
     }
 
     /// The size of those packets.
-    fn bytes_acknowledged(&self) -> u64 {
+    pub fn bytes_acknowledged(&self) -> u64 {
         super::congestion::acknowledged(&self.connection).bytes
     }
 
     /// The number of packets that were sent, and of those that were lost. Probes of the path's MTU
     /// are not counted as lost.
-    fn packets_sent_and_lost(&self) -> (u64, u64) {
+    pub fn packets_sent_and_lost(&self) -> (u64, u64) {
         let path = self.connection.stats().path;
         (path.sent_packets, path.lost_packets)
     }

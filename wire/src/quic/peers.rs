@@ -1,8 +1,6 @@
 //! The connection pool of an endpoint: opens, accepts, reuses and closes connections, and serves
 //! the calls on them.
 
-use crate::internal::EndpointInternals;
-use crate::internal::PeerInternals;
 mod handshake;
 mod hosts;
 mod lifetime;
@@ -13,7 +11,6 @@ mod places;
 
 pub(super) use lifetime::Lifetime;
 pub use neighbour::OwnNode;
-pub use neighbour::PeersSharing;
 pub(super) use neighbour::{Neighbour, Start};
 
 use super::frame::{Budget, FrameReader, FrameWriter, reason};
@@ -515,15 +512,10 @@ impl Peers {
         );
         env.tasks().serve("quic.call", call).detach();
     }
-}
 
-/// Methods of [`Peers`] that are not part of the SDK.
-#[easy_ext::ext(PeersInternals)]
-#[allow(async_fn_in_trait, reason = "it has one implementation")]
-pub impl Peers {
     /// From now on, logs a warning with the reason when attempts to connect to a node have failed
     /// for 3 s. The warning is repeated every 10 minutes, and the end of the outage is logged, too.
-    fn log_failures(&self) {
+    pub fn log_failures(&self) {
         self.inner.state().outages.get_or_insert_default();
     }
 
@@ -532,7 +524,7 @@ pub impl Peers {
     ///
     /// # Errors
     /// If no node answers there, or another one; or if its host name cannot be resolved now.
-    async fn check_address(&self, target: &Target) -> Result<(), CallError> {
+    pub async fn check_address(&self, target: &Target) -> Result<(), CallError> {
         let any_node = Target {
             node: None,
             datacenter: None,
@@ -551,7 +543,7 @@ pub impl Peers {
     ///
     /// # Errors
     /// If a host name cannot be resolved.
-    async fn resolve(&self, target: &Target) -> Result<Vec<SocketAddr>, CallError> {
+    pub async fn resolve(&self, target: &Target) -> Result<Vec<SocketAddr>, CallError> {
         let hosts = self.inner.state().hosts.clone();
         let resolved = hosts.resolve(&self.inner.env, &target.addresses, Fallback::None).await;
         match resolved.failures.is_empty() {
@@ -561,7 +553,7 @@ pub impl Peers {
     }
 
     /// All connections of clients.
-    fn clients(&self) -> Vec<Peer> {
+    pub fn clients(&self) -> Vec<Peer> {
         let is_client = |peer: &&Peer| peer.info().identity.client_role().is_some();
         self.inner.state().connections.values().filter(is_client).cloned().collect()
     }

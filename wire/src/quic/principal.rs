@@ -28,12 +28,10 @@ pub fn principal_of(certificate: &X509Certificate<'_>, of_uri: Principal) -> Pri
     of_uri
 }
 
-/// Methods of [`Tls`] that are not part of the SDK.
-#[easy_ext::ext(TlsInternals)]
-pub impl Tls {
+impl Tls {
     /// The databases of our own certificate. This parses it;
     /// [`Endpoint::grant`](super::Endpoint::grant) does not.
-    fn grant(&self) -> Grant {
+    pub fn grant(&self) -> Grant {
         let schemes =
             self.client.crypto_provider().signature_verification_algorithms.supported_schemes();
         let own = self.client.client_auth_cert_resolver.resolve(&[], &schemes);

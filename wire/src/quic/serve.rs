@@ -10,8 +10,6 @@ use crate::codec;
 use crate::database::Grant;
 use crate::env::Env;
 use crate::error::{CallError, Code};
-use crate::internal::CallErrorInternals;
-use crate::internal::TasksInternals;
 use crate::message::database::{DatabaseKey, InDatabase};
 use crate::message::hello::Hello;
 use crate::message::support::Support;
@@ -131,18 +129,14 @@ impl Incoming {
             replies: ReplyWriter { writer: self.writer, call },
         }
     }
-}
 
-/// Methods of [`Incoming`] that are not part of the SDK.
-#[easy_ext::ext(IncomingInternals)]
-pub impl Incoming {
     /// The databases that the caller may use. A node has all.
-    fn grant(&self) -> &Grant {
+    pub fn grant(&self) -> &Grant {
         &self.grant
     }
 
     /// The same call as today's kind, if its own has been replaced.
-    fn into_current(mut self) -> Result<Incoming, CallError> {
+    pub fn into_current(mut self) -> Result<Incoming, CallError> {
         if let Some(Translated { request, replies }) = to_current(self.kind, &self.request)? {
             self.kind = request.kind;
             self.request = request.bytes();
@@ -152,23 +146,23 @@ pub impl Incoming {
     }
 
     /// A copy of the request; none if it is of another kind, or malformed.
-    fn peek<C: Call>(&self) -> Option<C> {
+    pub fn peek<C: Call>(&self) -> Option<C> {
         Some(self.peek_in_database()?.request)
     }
 
     /// As [`Incoming::peek`], with the database that the request names.
-    fn peek_in_database<C: Call>(&self) -> Option<InDatabase<C>> {
+    pub fn peek_in_database<C: Call>(&self) -> Option<InDatabase<C>> {
         (self.kind == C::KIND).then(|| decode_request(&self.request).ok())?
     }
 
     /// Whether the caller is a role or a gateway in this process.
-    fn is_from_this_process(&self) -> bool {
+    pub fn is_from_this_process(&self) -> bool {
         self.reader.is_in_memory()
     }
 
     /// As [`Incoming::open`], which refuses a call that names a database. This returns the database
     /// instead, if there is one.
-    fn open_in_database<C: Call>(self) -> Result<(Option<DatabaseKey>, Handle<C>), CallError> {
+    pub fn open_in_database<C: Call>(self) -> Result<(Option<DatabaseKey>, Handle<C>), CallError> {
         assert_eq!(self.kind, C::KIND, "a call was opened as another kind");
         let InDatabase { request, database } = decode_request(&self.request)?;
         Ok((database, self.with_request(request)))
@@ -213,18 +207,14 @@ impl<C: Call> Handle<C> {
     pub fn split(self) -> (ItemReader<C>, ReplyWriter<C>) {
         (self.items, self.replies)
     }
-}
 
-/// Methods of [`Handle`] that are not part of the SDK.
-#[easy_ext::ext(HandleInternals)]
-pub impl<C: Call> Handle<C> {
     /// The databases that the caller may use. A node has all.
-    fn grant(&self) -> &Grant {
+    pub fn grant(&self) -> &Grant {
         &self.grant
     }
 
     /// See [`Incoming::is_from_this_process`].
-    fn is_from_this_process(&self) -> bool {
+    pub fn is_from_this_process(&self) -> bool {
         self.items.reader.is_in_memory()
     }
 }

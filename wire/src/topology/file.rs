@@ -3,7 +3,6 @@
 use super::{LiveTopology, Reloaded, read, read_text};
 use crate::env::Env;
 use crate::ids::Name;
-use crate::internal::LiveTopologyInternals;
 use crate::message::config::UnappliedTopology;
 use futures::{Stream, StreamExt};
 use std::path::PathBuf;
@@ -55,12 +54,10 @@ impl TopologyFile {
 
     fn take_over(&self, content: &Content, is_requested: bool) -> Result<(), String> {
         let name = self.path.display().to_string();
-        let (file, additions) =
-            read::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
+        let file = read::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
         let running = self.topology.get();
         let Reloaded { topology, changes, need_restart } =
             running.reload(&file, &self.own).map_err(|why| why.to_string())?;
-        self.topology.set_additions(additions);
         if topology != *running {
             self.topology.set(topology);
         }

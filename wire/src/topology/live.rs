@@ -1,6 +1,6 @@
 //! The topology of a running process.
 
-use super::{Additions, Topology};
+use super::Topology;
 use crate::env::Watched;
 use crate::message::config::UnappliedTopology;
 use std::fmt;
@@ -10,18 +10,13 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct LiveTopology {
     current: Arc<Watched<Arc<Topology>>>,
-    additions: Arc<Watched<Additions>>,
     unapplied: Arc<Watched<Option<UnappliedTopology>>>,
 }
 
 impl LiveTopology {
     /// Version 0 of a topology.
     pub fn new(topology: impl Into<Arc<Topology>>) -> LiveTopology {
-        LiveTopology {
-            current: Arc::new(Watched::new(topology.into())),
-            additions: Arc::default(),
-            unapplied: Arc::default(),
-        }
+        LiveTopology { current: Arc::new(Watched::new(topology.into())), unapplied: Arc::default() }
     }
 
     /// The topology as it is now.
@@ -48,23 +43,9 @@ impl LiveTopology {
     pub async fn changed_since(&self, version: u64) {
         self.current.changed_since(version).await;
     }
-}
-
-/// Methods of [`LiveTopology`] that are not part of the SDK.
-#[easy_ext::ext(LiveTopologyInternals)]
-pub impl LiveTopology {
-    /// The further settings, as they are now.
-    fn additions(&self) -> Additions {
-        self.additions.read(Additions::clone)
-    }
-
-    /// Replaces the further settings.
-    fn set_additions(&self, additions: Additions) {
-        self.additions.update(|current| *current = additions);
-    }
 
     /// Why the file that this topology follows is not fully in effect.
-    fn unapplied(&self) -> Option<UnappliedTopology> {
+    pub fn unapplied(&self) -> Option<UnappliedTopology> {
         self.unapplied.read(Option::clone)
     }
 }

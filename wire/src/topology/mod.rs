@@ -16,7 +16,6 @@
 //! Not supported: addresses that are only in DNS (each node here has its own), and settings for
 //! single nodes.
 
-mod additions;
 mod address;
 mod check;
 mod dns;
@@ -32,7 +31,6 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use additions::Additions;
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
 pub use encoding::read_text;
@@ -40,7 +38,6 @@ pub use fault::{Fault, TopologyError};
 pub use federation::{Credential, Federation};
 pub use file::TopologyFile;
 pub use live::LiveTopology;
-pub use live::LiveTopologyInternals;
 pub use records::{AddressRecord, SrvRecord, TTL, host_name, node_of_host, service_name};
 pub use reload::{NotReloaded, Reloaded};
 
@@ -86,6 +83,8 @@ pub struct Topology {
     /// The datacenters whose log nodes never vote. Neither writes nor the truncation of the log
     /// wait for them.
     pub read_regions: BTreeSet<Name>,
+    /// The log nodes with `spare = true`. They join the log as learners.
+    pub log_spares: BTreeSet<Name>,
     /// The nodes, in the order of the file.
     pub nodes: Vec<Node>,
 }
@@ -108,9 +107,15 @@ pub struct Log {
     /// The election timeout: its minimum and maximum. A follower that hears no leader for this long
     /// starts an election.
     pub election: Option<(Duration, Duration)>,
-    /// `local_reads`, whose old name this field has: whether log nodes answer reads of the latest
-    /// version without asking one another. This depends on their clocks.
-    pub read_lease: bool,
+    /// Whether log nodes answer reads of the latest version without asking one another. This
+    /// depends on their clocks.
+    pub local_reads: bool,
+    /// How far the wall clock of a log node may be from the true time. Without it, local reads use
+    /// no wall clocks.
+    pub clock_error: Option<Duration>,
+    /// For how long a voter does not respond before a spare replaces it. The default is that of
+    /// views.
+    pub spare_after: Option<Duration>,
     /// The size of a log segment, in MiB.
     pub segment_mib: Option<u32>,
     /// The reserved disk space of a log node, in MiB. With less free space, it rejects writes.
@@ -183,7 +188,14 @@ pub struct View {
     /// For how long a replica does not respond before a spare takes over. The default is
     /// [`SPARE_AFTER`].
     pub spare_after: Option<Duration>,
+    /// The interval at which a view compares its checksums with those of its replicas. The default
+    /// is [`COMPARE_EVERY`].
+    pub compare_every: Option<Duration>,
 }
+
+/// The default of [`View::compare_every`]. A comparison reads no facts, so it costs a view about as
+/// much as a small query.
+pub const COMPARE_EVERY: Duration = Duration::from_secs(600);
 
 /// The default of [`View::spare_after`]: a machine that reboots is back sooner.
 pub const SPARE_AFTER: Duration = Duration::from_secs(300);
@@ -270,18 +282,17 @@ impl Node {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, TopologyError> {
-    read_text(path)
-        .map_err(|source| TopologyError::Unreadable { file: path.display().to_string(), source })
-}
-
 impl Topology {
     /// Reads a `topology.toml`, in UTF-8 or UTF-16.
     ///
     /// # Errors
     /// If the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Topology, TopologyError> {
-        Self::parse(&read_file(path)?, &path.display().to_string())
+        let file = path.display().to_string();
+        match read_text(path) {
+            Ok(text) => Self::parse(&text, &file),
+            Err(source) => Err(TopologyError::Unreadable { file, source }),
+        }
     }
 
     /// Parses the content of a `topology.toml`. `file` is its name in errors.
@@ -289,12 +300,18 @@ impl Topology {
     /// # Errors
     /// If the content is invalid.
     pub fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
-        Ok(read::parse(text, file)?.0)
+        read::parse(text, file)
     }
 
-    /// Warnings about a topology that does not tolerate failures, one sentence each.
+    /// Warnings about a topology that does not tolerate failures, one sentence each. A spare
+    /// counts as no voter.
     pub fn warnings(&self) -> Vec<String> {
-        check::warnings(self)
+        let mut at_first = self.clone();
+        for spare in at_first.nodes.iter_mut().filter(|node| self.log_spares.contains(&node.name)) {
+            spare.roles.retain(|role| *role != Role::Log);
+        }
+        at_first.nodes.retain(|node| !node.roles.is_empty());
+        check::warnings(&at_first)
     }
 
     /// Why a node cannot reach all others, if it listens on IPv4 or IPv6 only.
@@ -341,6 +358,11 @@ impl Topology {
         self.node(node).is_some_and(Node::is_spare)
     }
 
+    /// How many of the log nodes of a datacenter are meant to be spares.
+    pub fn log_spares_in(&self, datacenter: &Name) -> usize {
+        self.nodes_in(datacenter).filter(|node| self.log_spares.contains(&node.name)).count()
+    }
+
     /// How many replicas of each range a datacenter with views needs at least. Others stand in for
     /// the one of a read region.
     pub fn replicas_needed(&self, datacenter: &Name) -> usize {
@@ -380,7 +402,9 @@ impl Topology {
         self.datacenters.retain(|other| other != name);
         self.witnesses.remove(name);
         self.read_regions.remove(name);
-        self.nodes.retain(|node| node.datacenter != *name);
+        for node in self.nodes.extract_if(.., |node| node.datacenter == *name) {
+            self.log_spares.remove(&node.name);
+        }
         self.links.retain(|link| link.between.0 != *name && link.between.1 != *name);
     }
 }

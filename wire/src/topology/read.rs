@@ -5,30 +5,29 @@ mod nodes;
 
 use super::fault::{Faults, TopologyError};
 use super::table::{Located, Section, suggest};
-use super::{Additions, Dns, Link, Log, NO_ZONE, Node, Query, Topology, Verdicts, View};
+use super::{Dns, Link, Log, NO_ZONE, Node, Query, Topology, Verdicts, View};
 use crate::command::SLOTS_LOG2;
 use crate::identity::Role;
 use crate::ids::Name;
 use crate::time::parse_duration;
 use datacenters::{Datacenters, check_read_regions, check_witnesses, datacenters};
-use nodes::nodes;
+use nodes::{Nodes, nodes};
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::time::Duration;
 use toml::de::DeTable;
 
-pub(super) fn parse(text: &str, file: &str) -> Result<(Topology, Additions), TopologyError> {
+pub(super) fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
     let faults = Faults::new(text);
-    let mut additions = Additions::default();
     let topology = match DeTable::parse(text) {
-        Ok(table) => topology(&faults, Section::new(&faults, &table), &mut additions),
+        Ok(table) => topology(&faults, Section::new(&faults, &table)),
         Err(e) => {
             faults.add(&e.span().unwrap_or(0..0), e.message());
             None
         }
     };
     match (topology, faults.into_sorted()) {
-        (Some(topology), found) if found.is_empty() => Ok((topology, additions)),
+        (Some(topology), found) if found.is_empty() => Ok(topology),
         (_, faults) => {
             debug_assert!(!faults.is_empty(), "rejected without a fault");
             Err(TopologyError::Faulty { file: file.into(), faults })
@@ -36,22 +35,17 @@ pub(super) fn parse(text: &str, file: &str) -> Result<(Topology, Additions), Top
     }
 }
 
-fn topology(
-    faults: &Faults<'_>,
-    mut root: Section<'_>,
-    additions: &mut Additions,
-) -> Option<Topology> {
+fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
     let cluster = root.required::<Name>("cluster");
     let dns = root.section("dns").map(dns).unwrap_or_default();
     let Datacenters { all: datacenters, witnesses, read_regions } = datacenters(faults, &mut root);
-    let log =
-        root.section("log").map(|section| log(faults, section, additions)).unwrap_or_default();
+    let log = root.section("log").map(|section| log(faults, section)).unwrap_or_default();
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
-    let view = root.section("view").map(|section| view(section, additions)).unwrap_or_default();
+    let view = root.section("view").map(view).unwrap_or_default();
     let query = root.section("query").map(query).unwrap_or_default();
     let federation = root.section("federation").map(super::federation::read).unwrap_or_default();
     let links = links(faults, &mut root, &datacenters);
-    let nodes = nodes(faults, &mut root, &datacenters, &mut additions.log_spares);
+    let Nodes { all: nodes, log_spares } = nodes(faults, &mut root, &datacenters);
     // Without a zone or host names, the servers would never be asked.
     let has_host_names = nodes.iter().any(|node| node.address().host_name().is_some());
     let needs_zone = !dns.servers.is_empty() && !has_host_names;
@@ -90,7 +84,9 @@ fn topology(
             election: log.election,
             segment_mib: log.segment_mib,
             reserve_mib: log.reserve_mib,
-            read_lease: log.local_reads,
+            local_reads: log.local_reads,
+            clock_error: log.clock_error,
+            spare_after: log.spare_after,
             keep: log.keep,
             keep_entries: log.keep_entries,
             hold_bytes: log.hold_bytes,
@@ -103,6 +99,7 @@ fn topology(
         datacenters: datacenters.into_iter().map(|dc| dc.value).collect(),
         witnesses: witnesses.into_iter().map(|dc| dc.value).collect(),
         read_regions: read_regions.into_iter().map(|dc| dc.value).collect(),
+        log_spares,
         nodes,
     })
 }
@@ -176,12 +173,14 @@ struct LogKeys {
     segment_mib: Option<u32>,
     reserve_mib: Option<u32>,
     local_reads: bool,
+    clock_error: Option<Duration>,
+    spare_after: Option<Duration>,
     keep: Option<Duration>,
     keep_entries: Option<u64>,
     hold_bytes: Option<u64>,
 }
 
-fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions) -> LogKeys {
+fn log(faults: &Faults<'_>, mut section: Section<'_>) -> LogKeys {
     let preferred = section.optional("preferred");
     let heartbeat = section.integer("heartbeat_ms", 1..=60_000);
     let shortest = section.integer("election_min_ms", 1..=600_000);
@@ -190,13 +189,11 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
     let reserve_mib = section.integer("reserve_mib", 0..=1 << 20);
     let local_reads = section.boolean("local_reads");
     let read_lease = section.boolean("read_lease");
-    additions.clock_error =
-        section.optional::<ClockError>("clock_error").map(|error| error.value.0);
+    let clock_error = section.optional::<ClockError>("clock_error").map(|error| error.value.0);
     let keep = section.optional::<Period>("keep");
     let keep_entries = section.integer("keep_entries", 0..=1 << 40);
     let hold_gib = section.integer("hold_gib", 1..=1 << 20);
-    additions.log_spare_after =
-        section.optional::<Period>("spare_after").map(|period| period.value.0);
+    let spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
 
     if let (Some(_), Some(old)) = (&local_reads, &read_lease) {
         faults.add(&old.span, "`read_lease` is the old name of `local_reads`: remove it");
@@ -232,6 +229,8 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
         segment_mib: segment_mib.map(|mib| mib.value as u32),
         reserve_mib: reserve_mib.map(|mib| mib.value as u32),
         local_reads: local_reads.or(read_lease).is_some_and(|is_on| is_on.value),
+        clock_error,
+        spare_after,
         keep: keep.map(|keep| keep.value.0),
         keep_entries: keep_entries.map(|entries| entries.value),
         hold_bytes: hold_gib.map(|gib| gib.value << 30),
@@ -248,7 +247,7 @@ fn verdicts(mut section: Section<'_>) -> Verdicts {
     Verdicts { slots_log2, window }
 }
 
-fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
+fn view(mut section: Section<'_>) -> View {
     let (history, history_time) = match section.has_text("history") {
         true => (None, section.optional::<Period>("history").map(|period| period.value.0)),
         false => (section.integer("history", 0..=1 << 40).map(|n| n.value), None),
@@ -261,9 +260,7 @@ fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
     let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
     let spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
-    if let Some(period) = section.optional::<Period>("compare_every") {
-        additions.compare_every = period.value.0;
-    }
+    let compare_every = section.optional::<Period>("compare_every").map(|period| period.value.0);
     section.end();
     View {
         history,
@@ -275,6 +272,7 @@ fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
         calls,
         cache_mib,
         spare_after,
+        compare_every,
     }
 }
 

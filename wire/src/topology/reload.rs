@@ -1,8 +1,8 @@
 //! What a running process takes over from a changed file, and what needs a restart. Pure: two
 //! topologies in, one out.
 //!
-//! Datacenters, links, other nodes, partitions, `[federation]`, `[log] preferred` and
-//! `[view] spare_after` change at once. The other settings keep their values until a restart. If
+//! Datacenters, links, other nodes, partitions, spares, `[federation]`, `preferred`, `clock_error`,
+//! `spare_after` and `compare_every` change at once. The other settings wait for a restart. If
 //! the process itself would be another one, with another address or in another cluster, it takes
 //! over nothing: it would otherwise look for itself where it does not listen.
 
@@ -59,8 +59,17 @@ impl Topology {
         let mut topology = Topology { dns: self.dns.clone(), ..file.clone() };
         // A client only reports the settings, so it takes the new ones.
         if !own.is_empty() {
-            topology.log = Log { preferred: file.log.preferred.clone(), ..self.log.clone() };
-            topology.view = View { spare_after: file.view.spare_after, ..self.view.clone() };
+            topology.log = Log {
+                preferred: file.log.preferred.clone(),
+                clock_error: file.log.clock_error,
+                spare_after: file.log.spare_after,
+                ..self.log.clone()
+            };
+            topology.view = View {
+                spare_after: file.view.spare_after,
+                compare_every: file.view.compare_every,
+                ..self.view.clone()
+            };
             (topology.query, topology.verdicts) = (self.query.clone(), self.verdicts.clone());
         }
         let is_read =
@@ -102,7 +111,7 @@ fn fixed_settings(old: &Topology, new: &Topology) -> Vec<(&'static str, bool, &'
     vec![
         ("[log] heartbeat_ms", log.0.heartbeat != log.1.heartbeat, &[Log]),
         ("[log] election_min_ms and election_max_ms", log.0.election != log.1.election, &[Log]),
-        ("[log] local_reads", log.0.read_lease != log.1.read_lease, &[Log]),
+        ("[log] local_reads", log.0.local_reads != log.1.local_reads, &[Log]),
         ("[log] segment_mib", log.0.segment_mib != log.1.segment_mib, &[Log, Api]),
         ("[log] reserve_mib", log.0.reserve_mib != log.1.reserve_mib, &[Log]),
         ("[log] keep", log.0.keep != log.1.keep, &[View, Api]),
@@ -132,8 +141,9 @@ fn changes(old: &Topology, new: &Topology) -> Vec<String> {
         let kind = |name| (topology.witnesses.contains(name), topology.read_regions.contains(name));
         topology.datacenters.iter().map(|name| (name, kind(name))).collect()
     }
-    fn nodes(topology: &Topology) -> Vec<(&Name, &Node)> {
-        topology.nodes.iter().map(|node| (&node.name, node)).collect()
+    fn nodes(topology: &Topology) -> Vec<(&Name, (&Node, bool))> {
+        let is_log_spare = |node: &Node| topology.log_spares.contains(&node.name);
+        topology.nodes.iter().map(|node| (&node.name, (node, is_log_spare(node)))).collect()
     }
     let mut changes = differences("datacenter", &datacenters(old), &datacenters(new));
     changes.extend(differences("node", &nodes(old), &nodes(new)));
@@ -141,7 +151,10 @@ fn changes(old: &Topology, new: &Topology) -> Vec<String> {
         ("[[link]]", old.links != new.links),
         ("[federation]", old.federation != new.federation),
         ("[log] preferred", old.log.preferred != new.log.preferred),
+        ("[log] clock_error", old.log.clock_error != new.log.clock_error),
+        ("[log] spare_after", old.log.spare_after != new.log.spare_after),
         ("[view] spare_after", old.view.spare_after != new.view.spare_after),
+        ("[view] compare_every", old.view.compare_every != new.view.compare_every),
     ];
     changes.extend(
         settings
@@ -207,6 +220,26 @@ mod tests {
 
         let client = reload(&[], change).unwrap();
         assert_eq!((client.topology.query.memory_mib, client.need_restart.len()), (Some(7), 0));
+    }
+
+    #[test]
+    fn spares_clocks_and_comparisons_change_at_once_and_are_reported() {
+        let period = Some(std::time::Duration::from_secs(7));
+        let Reloaded { topology, changes, need_restart } = reload(&["log-va"], |file| {
+            file.log_spares.insert("log-ie".parse().unwrap());
+            (file.log.clock_error, file.log.spare_after) = (period, period);
+            file.view.compare_every = period;
+        })
+        .unwrap();
+
+        let Topology { log, view, log_spares, .. } = topology;
+        assert_eq!([log.clock_error, log.spare_after, view.compare_every], [period; 3]);
+        assert_eq!((log_spares.len(), need_restart.len()), (1, 0));
+        assert_eq!(
+            changes.join("; "),
+            "changed node log-ie; changed [log] clock_error; changed [log] spare_after; changed \
+             [view] compare_every"
+        );
     }
 
     #[test]

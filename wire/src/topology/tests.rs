@@ -126,12 +126,15 @@ writes = 500
             reserve_mib: Some(1024),
             keep: Some(Duration::from_secs(5400)),
             keep_entries: Some(5000),
-            read_lease: true,
+            local_reads: true,
+            clock_error: None,
+            spare_after: None,
             hold_bytes: Some(100 << 30),
         }
     );
     let view = View {
         spare_after: None,
+        compare_every: None,
         history: Some(1000),
         history_time: None,
         history_bytes: Some(3 << 30),
@@ -552,9 +555,10 @@ fn a_spare_log_node_counts_as_no_voter() {
     let spare = "[[node]]\nname = \"spare\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \
                  \"127.0.0.1:9\"\nspare = true\n";
     let text = format!("{}\n{spare}", include_str!("../../../topology.toml"));
-    let (topology, additions) = super::read::parse(&text, "topology.toml").unwrap();
-    assert_eq!(additions.log_spares, [Name::new("spare").unwrap()].into());
-    assert_eq!((topology.warnings().len(), additions.warnings(&topology).len()), (1, 0));
+    let topology = super::read::parse(&text, "topology.toml").unwrap();
+    assert_eq!(topology.log_spares, [Name::new("spare").unwrap()].into());
+    let as_voter = Topology { log_spares: [].into(), ..topology.clone() };
+    assert_eq!((as_voter.warnings().len(), topology.warnings().len()), (1, 0));
 }
 
 #[test]
@@ -562,9 +566,9 @@ fn local_reads_have_an_old_name_and_an_error_of_clocks() {
     let parse = |keys: &str| {
         read::parse(&small(&format!("[log]\n{keys}")), "t.toml").map_err(|error| error.to_string())
     };
-    let (topology, additions) = parse("read_lease = true\nclock_error = \"500us\"").unwrap();
+    let topology = parse("read_lease = true\nclock_error = \"500us\"").unwrap();
     assert_eq!(
-        (topology.log.read_lease, additions.clock_error),
+        (topology.log.local_reads, topology.log.clock_error),
         (true, Some(Duration::from_micros(500)))
     );
 

@@ -2,7 +2,6 @@
 
 use super::values::version;
 use super::{Samples, hex};
-use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::message::open::*;
 use beam_wire::message::request::{
     ApiEvaluate, BeginOptions, CommitOptions, QueryBody, QueryOptions, TemplateGraphs,

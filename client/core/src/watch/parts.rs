@@ -4,10 +4,8 @@
 use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
-use crate::proof::ProofCalls;
 use crate::reach::Changes;
 use beam_wire::env::Env;
-use beam_wire::internal::CallerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{FactChange, WatchReply, Watched};
 use beam_wire::message::database::InDatabase;

@@ -2,7 +2,6 @@
 
 use super::Databases;
 use beam_wire::CallError;
-use beam_wire::internal::HandleInternals;
 use beam_wire::message::database::{ApiDatabases, DatabaseList};
 use beam_wire::quic::Handle;
 use tokio::time::Instant;

@@ -6,8 +6,6 @@
 
 use super::{Database, Databases};
 use beam_wire::database::{self, Catalog};
-use beam_wire::internal::HandleInternals;
-use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Call;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, DatabaseName, LogIndex, Position, Version};

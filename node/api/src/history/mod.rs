@@ -29,7 +29,6 @@ use beam_fanout::position;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
-use beam_wire::internal::SubsetInternals;
 use beam_wire::message::history::Subset;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::settings::RESERVED;

@@ -6,7 +6,6 @@
 
 use super::Past;
 use super::loads::Receipts;
-use beam_wire::internal::SubsetInternals;
 use beam_wire::load::LoadReceipt;
 use beam_wire::message::history::{HISTORY_MAX, Subset};
 use beam_wire::message::loads::{

@@ -12,7 +12,6 @@ use super::{IDLE_MAX, Past};
 use crate::write::{Privilege, Sender};
 use beam_engine::QueryError;
 use beam_fanout::past::ChangePages;
-use beam_wire::internal::SubsetInternals;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::history::Revert;

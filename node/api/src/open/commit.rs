@@ -19,9 +19,6 @@ use crate::write::{
 use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
 use beam_wire::command::Verdict;
-use beam_wire::internal::CallErrorInternals;
-use beam_wire::internal::IsolationInternals;
-use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::open::{ApiCommit, Opened, not_open};
 use beam_wire::message::request::CommitOptions;

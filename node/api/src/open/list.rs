@@ -2,7 +2,6 @@
 
 use super::{Owner, Transaction, Transactions, has_expired, lock};
 use beam_wire::CallError;
-use beam_wire::internal::HandleInternals;
 use beam_wire::message::open::{ApiTransactions, OpenRecord};
 use beam_wire::quic::Handle;
 use std::sync::atomic::Ordering::Relaxed;

@@ -25,7 +25,6 @@ mod read;
 pub(crate) mod serve;
 mod step;
 
-use beam_wire::internal::TransactionKeyInternals;
 pub(crate) use read::Reading;
 
 use crate::database::Database;

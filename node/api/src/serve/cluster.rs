@@ -4,7 +4,6 @@ use super::Served;
 use crate::status::without_counts;
 use crate::write::Sender;
 use beam_wire::CallError;
-use beam_wire::internal::HandleInternals;
 use beam_wire::message::age::ApiAge;
 use beam_wire::message::api::{ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::contain::{

@@ -3,8 +3,6 @@
 //! After a timeout or a panic, a client must otherwise assume that its update may be committed.
 
 use beam_wire::env::Env;
-use beam_wire::internal::CallErrorInternals;
-use beam_wire::internal::TasksInternals;
 use beam_wire::{CallError, Code, Problem};
 use futures::FutureExt;
 use futures::future::BoxFuture;

@@ -10,7 +10,6 @@ use crate::admit::Turn;
 use crate::space::uncommitted::Hold;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
 use beam_wire::fact::GraphPattern;
-use beam_wire::internal::ReceiptInternals;
 use beam_wire::message::condition::Receipt;
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};

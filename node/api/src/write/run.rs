@@ -7,7 +7,6 @@ use super::verdict::judge;
 use super::{PlannedWrite, Sender, Writes};
 use crate::version::resolve::reason_by;
 use beam_wire::command::Verdict;
-use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::space::is_no_room;
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Version};

@@ -2,7 +2,6 @@
 //! else.
 
 use beam_wire::command::Writer;
-use beam_wire::internal::SubsetInternals;
 use beam_wire::message::request::{RevertRequest, TransactOptions, UpdateOptions};
 use beam_wire::{ClientRole, Identity, Name};
 

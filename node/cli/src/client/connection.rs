@@ -5,19 +5,13 @@ use crate::process::signals::StopSignals;
 use anyhow::{Context, Result, anyhow, bail};
 use beam_certs::CredentialFiles;
 use beam_client::{Client, ClientConfig, ConfigError, config};
-use beam_client_core::internal::ClientInternals;
 use beam_remote::log::RemoteLog;
 use beam_server::local::{DATA, lock};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
-use beam_wire::internal::DirectoryFollowing;
-use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::internal::PeersInternals;
-use beam_wire::internal::TlsInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers, Tls};
-use beam_wire::topology::Additions;
 use beam_wire::topology::{Address, Node};
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{CallError, Code, Identity, Name, Role};
@@ -143,8 +137,6 @@ impl Connection {
     /// The topology as its file has it from now on: some commands run for months.
     fn follow(&self, env: &Env, topology: &Topology) -> LiveTopology {
         let topology = LiveTopology::new(topology.clone());
-        // If the file has just become invalid, its follower reports that.
-        topology.set_additions(Additions::load(&self.topology).unwrap_or_default());
         let file = TopologyFile {
             path: self.topology.clone(),
             topology: topology.clone(),

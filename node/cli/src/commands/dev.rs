@@ -8,11 +8,9 @@ use crate::process::signals::StopSignals;
 use crate::process::threads::Process;
 use anyhow::{Result, ensure};
 use beam_load::plural::count;
-use beam_server::local::LocalOptions;
 use beam_server::local::lock::Lock;
 use beam_server::local::wan::{Lab, Wan};
 use beam_server::local::{DATA, Local, template};
-use beam_wire::topology::Additions;
 use beam_wire::topology::Topology;
 use std::path::{Path, PathBuf};
 
@@ -38,9 +36,7 @@ pub fn run(args: Args) -> Result<()> {
         let dns = topology.dns.servers.first().copied();
         let wan = Wan::new(args.wan, &topology)?;
         let signals = StopSignals::listen()?;
-        let options =
-            LocalOptions { additions: Additions::load(&args.topology)?, ..LocalOptions::default() };
-        let started = Local::start_with(topology, &args.data, dns, wan, options).await;
+        let started = Local::start(topology, &args.data, dns, wan).await;
         let mut cluster = started.map_err(|error| {
             let file = args.topology.display();
             with_port_hint(

@@ -22,7 +22,6 @@ use beam_backup::export::{ExportError, export_to_all};
 use beam_client::{
     Client, DEFAULT_GRAPH, Place, SETTINGS_GRAPH, SHAPES_GRAPH, Settings, UNION_GRAPH, When,
 };
-use beam_client_core::internal::{CatalogCalls, ProofCalls};
 use beam_fanout::Fanout;
 use beam_fanout::snapshot::{Progress, Wanted};
 use beam_load::plural::count;

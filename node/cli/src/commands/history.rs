@@ -8,7 +8,6 @@ use crate::process::threads::runtime;
 use anyhow::Result;
 use beam_client::{Client, History};
 use beam_client::{Position, Subset, TransactionRecord, Version, When};
-use beam_client_core::internal::HistoryCalls;
 use beam_client_core::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord};
 use beam_load::plural::count;
 use beam_rdf::history as documents;

@@ -17,8 +17,6 @@ use beam_quarantine::HUNG_AFTER;
 use beam_server::node::{Ending, Node, NodeOptions, Readiness};
 use beam_wire::Name;
 use beam_wire::env::{Env, Watched};
-use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, TopologyFile};
 use monitoring::Monitoring;
 use std::net::SocketAddr;
@@ -103,7 +101,6 @@ pub fn run(args: Args) -> Result<()> {
         let needs_restart = Arc::new(Watched::default());
         let _watchdog = service::watchdog(&process, needs_restart.clone());
         let live = LiveTopology::new(topology.clone());
-        live.set_additions(Additions::load(&args.topology)?);
         let file = TopologyFile {
             path: args.topology.clone(),
             topology: live.clone(),

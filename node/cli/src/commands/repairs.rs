@@ -5,7 +5,6 @@ use crate::options::duration;
 use crate::options::report::Report;
 use crate::process::threads::runtime;
 use anyhow::{Context, Result};
-use beam_client_core::internal::StatusCalls;
 use beam_control::repairs::{document, sentence};
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;

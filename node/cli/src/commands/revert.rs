@@ -12,8 +12,6 @@ use beam_client::{
     Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When,
 };
 use beam_client_core::LoadId;
-use beam_client_core::internal::NotUndoneCalls;
-use beam_client_core::internal::RevertCalls;
 use beam_load::plural::count;
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;

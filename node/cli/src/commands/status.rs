@@ -1,6 +1,5 @@
 //! `beam status`: the nodes of a cluster, what is wrong with them, and what to do about it.
 
-use beam_client_core::internal::CatalogCalls;
 mod software;
 
 use crate::client::connection::Connection;

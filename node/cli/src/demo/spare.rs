@@ -4,7 +4,6 @@ use super::disasters::{Disaster, DisasterReport};
 use super::tour::Tour;
 use super::{Options, topology_file};
 use anyhow::{Context, Result, ensure};
-use beam_client_core::internal::StatusCalls;
 use beam_server::local::ports::free_address;
 use beam_server::local::{Local, template};
 use beam_wire::Name;

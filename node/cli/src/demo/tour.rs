@@ -9,14 +9,13 @@ use beam_load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::prefixes::Prefixes;
 use beam_server::local::Local;
-use beam_server::local::LocalOptions;
 use beam_server::local::checks;
 use beam_server::local::template::write_example;
 use beam_server::local::traffic::{self, Ledger, Traffic};
 use beam_server::local::wan::{Lab, Wan};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
-use beam_wire::topology::{Additions, Topology};
+use beam_wire::topology::Topology;
 use beam_wire::{Name, Position};
 use futures::future::{join_all, try_join_all};
 use indicatif::HumanCount;
@@ -59,10 +58,6 @@ impl Tour {
         introduction: &str,
     ) -> Result<Tour> {
         let topology = Topology::load(&topology_file(home))?;
-        let options = LocalOptions {
-            additions: Additions::load(&topology_file(home))?,
-            ..LocalOptions::default()
-        };
         let env = Env::real(Arc::new(Resolver::new(&[])?)).child("demo");
         let narrator = Narrator::start(&env, to_stderr);
         narrator.print(introduction);
@@ -76,8 +71,7 @@ impl Tour {
         ));
         narrator.doing("starting the nodes");
         let wan = Wan::new(lab, &topology)?;
-        let cluster =
-            Local::start_with(topology, &home.join("beam-data"), None, wan, options).await?;
+        let cluster = Local::start(topology, &home.join("beam-data"), None, wan).await?;
 
         narrator.doing("waiting for the replicas");
         let mut tour =

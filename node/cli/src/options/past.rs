@@ -6,7 +6,6 @@ use anyhow::{Context, Result, bail};
 use beam_client::{
     Client, DEFAULT_GRAPH, FactChange, LogIndex, Position, Subset, Term, UNION_GRAPH, Version, When,
 };
-use beam_client_core::internal::NamedLoadCalls;
 use beam_client_core::{LoadId, LoadSpan};
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::readable;

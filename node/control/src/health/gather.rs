@@ -2,7 +2,6 @@
 
 use super::Reports;
 use crate::expiry::Expiring;
-use beam_client_core::internal::{BackupCalls, StatusCalls};
 use beam_client_core::{Client, ClientError};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::config::ConfigReport;

@@ -5,7 +5,6 @@ use crate::Result;
 use crate::rows::batch::{Batch, Rows, WEIGHT};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
-use beam_wire::internal::SizesInternals;
 use futures::stream::TryStreamExt;
 
 /// The rows to which a batch of so many columns grows.

@@ -11,7 +11,6 @@ use crate::{QueryError, Result};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, Pattern};
-use beam_wire::internal::SizesInternals;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::spatial::{WINDOWS_MAX, Window, WindowReply, WindowResult, WindowSearch};

@@ -16,7 +16,6 @@ use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::graphs::only;
-use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;
 use std::collections::{BTreeSet, HashSet};

@@ -19,7 +19,6 @@ use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
-use beam_wire::internal::SizesInternals;
 use futures::{StreamExt, TryStreamExt};
 use std::ops::Range;
 

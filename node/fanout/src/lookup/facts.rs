@@ -4,8 +4,6 @@ use super::in_range;
 use crate::{Question, Topic, ranges_of};
 use beam_remote::view::Asking;
 use beam_wire::fact::Pattern;
-use beam_wire::internal::FactInternals;
-use beam_wire::internal::PatternInternals;
 use beam_wire::message::view::{LookupChunk, ViewLookup};
 use beam_wire::{CallError, Code, Fact, Point, Range, Space, TermId, Version};
 use std::collections::BTreeSet;

@@ -12,7 +12,6 @@ pub(crate) mod terms;
 mod traversals;
 mod windows;
 
-use beam_wire::internal::FactInternals;
 pub use fragments::HarmlessPieces;
 pub use search::{MissedIndexes, has_indexes};
 pub use statistics::Estimates;

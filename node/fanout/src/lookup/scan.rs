@@ -9,7 +9,6 @@ use beam_remote::view::Asking;
 use beam_segments::Order;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
-use beam_wire::internal::PatternInternals;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::LookupChunk;
 use beam_wire::{CallError, Code, Fact, Range, Space, Version};

@@ -4,7 +4,6 @@ use crate::http::body::{Response, header, whole};
 use crate::pipeline::key;
 use beam_client::ClientError;
 use beam_client::Violation;
-use beam_client_core::internal::ClientErrorInternals;
 use beam_engine::QueryError;
 use beam_rdf::format::Format;
 use beam_rdf::read::ReadError;

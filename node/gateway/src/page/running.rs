@@ -10,7 +10,6 @@ use crate::pipeline::running::{Asked, Ticket};
 use crate::rights::Right;
 use beam_client::{Client, NodeQueries};
 use beam_client_core::OpenRecord;
-use beam_client_core::internal::RunningCalls;
 use beam_wire::{Code, Name};
 use hyper::StatusCode;
 use serde_json::{Value, json};

@@ -1,7 +1,6 @@
 //! Finds out how old the data of a standby is, for the header `Beam-Age`.
 
 use beam_client::Client;
-use beam_client_core::internal::StatusCalls;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -6,8 +6,6 @@ mod findings;
 mod form;
 mod shapes;
 
-use beam_client_core::internal::ContextCalls;
-use beam_client_core::internal::NamedLoadCalls;
 pub use choices::{PARAMETERS, is_rdf_star, literals, odd_terms};
 pub use findings::Findings;
 pub use shapes::warn_of_shapes;

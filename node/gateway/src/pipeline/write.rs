@@ -15,8 +15,6 @@ use crate::rights::Right;
 use crate::routes::Effect;
 use beam_client::{BulkTransaction, Statement};
 use beam_client_core::Advance;
-use beam_client_core::internal::SourceCalls;
-use beam_client_core::internal::StatementInternals;
 use beam_wire::{TransactionId, Version, codec};
 use futures::future::BoxFuture;
 use hyper::header::HeaderValue;

@@ -5,7 +5,6 @@ use anyhow::{Result, anyhow};
 use async_trait::async_trait;
 use beam_client::{BulkTransaction, Client, ClientError, FactChange, Version};
 use beam_client_core::Advance;
-use beam_client_core::internal::SourceCalls;
 use beam_rdf::read::patch::Changes;
 use std::sync::Arc;
 use std::time::Duration;

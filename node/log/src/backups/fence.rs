@@ -10,7 +10,6 @@ use crate::readiness::Readiness;
 use crate::storage::error::StoreError;
 use crate::storage::marker_file::MarkerFile;
 use beam_disk::Disk;
-use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::ownership::{LogBackupUpdate, Ownership, RefusalKind};
 use beam_wire::{CallError, Epoch, Version};
 use futures::future::join_all;

@@ -4,7 +4,6 @@ use super::options::LogOptions;
 use crate::types::LogNode;
 use beam_wire::Role;
 use beam_wire::ids::Name;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::{Node, SPARE_AFTER};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,9 +37,7 @@ impl Layout {
 
 impl LogOptions {
     pub(crate) fn layout(&self) -> Layout {
-        let Some((topology, additions)) =
-            self.topology.as_ref().map(|topology| (topology.get(), topology.additions()))
-        else {
+        let Some(topology) = self.topology.as_ref().map(|topology| topology.get()) else {
             return Layout {
                 log_nodes: self.members.clone(),
                 preferred: self.preferred.clone(),
@@ -55,9 +52,9 @@ impl LogOptions {
             preferred: topology.log.preferred.clone(),
             witnesses: topology.witnesses.clone(),
             read_regions: topology.read_regions.clone(),
-            spares: additions.log_spares,
+            spares: topology.log_spares.clone(),
             spare_after: Some(
-                additions.log_spare_after.or(topology.view.spare_after).unwrap_or(SPARE_AFTER),
+                topology.log.spare_after.or(topology.view.spare_after).unwrap_or(SPARE_AFTER),
             ),
         }
     }

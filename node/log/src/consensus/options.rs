@@ -7,7 +7,6 @@ use crate::types::LogNode;
 use beam_wire::error::CallError;
 use beam_wire::identity::Identity;
 use beam_wire::ids::Name;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::LiveTopology;
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use std::sync::Arc;
@@ -105,7 +104,7 @@ impl LogOptions {
     }
 
     pub(crate) fn clock_error(&self) -> Option<Duration> {
-        self.topology.as_ref().map_or(self.clock_error, |topology| topology.additions().clock_error)
+        self.topology.as_ref().map_or(self.clock_error, |topology| topology.get().log.clock_error)
     }
 
     /// A follower misses a leader after this silence, unless the leader is known to pause for

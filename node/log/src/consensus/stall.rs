@@ -23,7 +23,6 @@ use super::network::{Network, QUICK};
 use crate::append::backlog::Backlog;
 use crate::storage::store::LogStore;
 use beam_wire::ids::Name;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::raft::RaftHeartbeat;
 use beam_wire::previous_release::STALLED_LEADER;
 use beam_wire::probe::{Branch, Bug, is_planted, reached};

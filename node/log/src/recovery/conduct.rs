@@ -11,7 +11,6 @@ use crate::types::LogNode;
 use beam_remote::log::RemoteLog;
 use beam_remote::view;
 use beam_wire::env::Env;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::Member;
 use beam_wire::message::log::{
     Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart,
@@ -228,10 +227,9 @@ fn without_spares(
         members.iter().filter(|member| member.voter).map(|member| &member.datacenter),
     );
     let places = |datacenter: &Name| {
-        let (topology, additions) =
-            topology.as_ref().map(|topology| (topology.get(), topology.additions()))?;
+        let topology = topology.as_ref()?.get();
         let log_nodes = topology.voters().filter(|node| node.datacenter == *datacenter).count();
-        let spares = additions.log_spares_in(&topology, datacenter);
+        let spares = topology.log_spares_in(datacenter);
         (spares > 0).then(|| log_nodes.saturating_sub(spares))
     };
     let mut promoted = Vec::new();

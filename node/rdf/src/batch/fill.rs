@@ -8,7 +8,6 @@ use crate::star;
 use beam_wire::Term;
 use beam_wire::command::{Builder, FactRef};
 use beam_wire::env::Size;
-use beam_wire::internal::BuilderInternals;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SHAPES_GRAPH;
 use foldhash::HashMap;

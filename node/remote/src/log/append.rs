@@ -14,7 +14,6 @@ use beam_wire::database::bare;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::{LogIndex, Version};
-use beam_wire::internal::CallErrorInternals;
 use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend, Proposal};
 use beam_wire::problem::{AppendTimeout, Problem};
 use beam_wire::quic::directory::NodeAddress;

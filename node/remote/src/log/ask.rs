@@ -5,7 +5,6 @@ use super::round::{Next, Round};
 use super::{BETWEEN_ROUNDS, DIAL_TIMEOUT, RemoteLog, no_log_node, not_responding};
 use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::Name;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::Call;
 use beam_wire::message::age::Tail;
 use beam_wire::message::log::{LogInfo, LogPlace, LogTail, Place};

@@ -4,7 +4,6 @@ use super::EncodedReplies;
 use super::record::Waiting;
 use super::table::Shared;
 use async_fn_stream::try_fn_stream;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::quic::Lane;
 use beam_wire::{CallError, Code, Name};

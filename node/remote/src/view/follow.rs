@@ -2,7 +2,6 @@
 
 use super::table::Shared;
 use beam_wire::env::Task;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatusReply};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress};
 use beam_wire::resilience::Backoff;

@@ -19,14 +19,11 @@ use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
-use beam_client_core::internal::ClientInternals;
 use beam_control::telemetry::audit::Audit;
 use beam_cores::Cores;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::quic::OwnNode;
-use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{ClientRole, Identity, Name, Role};
 use dns::LocalDns;
@@ -80,8 +77,6 @@ pub struct Local {
 pub struct LocalOptions {
     /// The sizes in all nodes.
     pub sizes: Sizes,
-    /// The further settings of the topology.
-    pub additions: Additions,
     /// The cores that all views share, if not those of the process.
     pub cores: Option<Cores>,
 }
@@ -104,10 +99,9 @@ impl Local {
         directory: &Path,
         dns: impl Into<Option<SocketAddr>>,
         wan: Wan,
-        LocalOptions { sizes, additions, cores }: LocalOptions,
+        LocalOptions { sizes, cores }: LocalOptions,
     ) -> Result<Local> {
         let mut local = Local { sizes, cores, ..Local::new(topology, directory, wan) };
-        local.live.set_additions(additions);
         let env = Env::real(local.resolver.clone());
         if let Some(address) = dns.into() {
             let server = DnsServer::start(&env, &local.topology, address).await;
@@ -122,7 +116,7 @@ impl Local {
     /// Starts one node beside a gateway. The others of the topology, if there are any, run
     /// elsewhere.
     pub async fn start_one(
-        (topology, additions): (Topology, Additions),
+        topology: Topology,
         directory: &Path,
         node: Name,
         backup: Option<FromBackup>,
@@ -132,7 +126,6 @@ impl Local {
         let wan = Wan::new(Lab::None, &topology)?;
         let env = Env::real(resolver.clone());
         let local = Local::new(topology, directory, wan);
-        local.live.set_additions(additions);
         Local { own: vec![node], has_gateway: true, resolver, backup, audit, ..local }
             .run(&env)
             .await
@@ -193,7 +186,6 @@ impl Local {
     /// start.
     pub fn read_topology(&self, file: &Path) -> Result<()> {
         self.live.set(Topology::load(file)?);
-        self.live.set_additions(Additions::load(file)?);
         Ok(())
     }
 

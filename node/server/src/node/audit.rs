@@ -3,7 +3,6 @@
 
 use beam_control::telemetry::audit::{Audit, Line};
 use beam_control::telemetry::calls::{CANCELLED, OK};
-use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Call;
 use beam_wire::message::api::{ApiCommitted, ApiGraph};
 use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange, DatabaseKey};

@@ -12,7 +12,6 @@ use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
 use beam_wire::topology::LiveTopology;
@@ -134,9 +133,7 @@ impl Monitor {
         }
 
         if let Some(log) = log {
-            let has_spares = |own: &Node| {
-                self.topology.additions().log_spares_in(&topology, &own.datacenter) > 0
-            };
+            let has_spares = |own: &Node| topology.log_spares_in(&own.datacenter) > 0;
             let may_learn = topology.is_in_read_region(&self.node)
                 || topology.node(&self.node).is_some_and(has_spares);
             check_log(&log.status().await.info, may_learn, goal)?;

@@ -14,7 +14,6 @@ use beam_log::LogRole;
 use beam_quarantine::Guard;
 use beam_view::ViewRole;
 use beam_wire::env::{Env, Watched};
-use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::kind::{Server, about};

@@ -186,6 +186,7 @@ fn view_options(
         calls,
         cache_mib,
         spare_after: _,
+        compare_every: _,
     } = topology.view;
     let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
     // Heartbeats of the log must not wait for a view. A single node sends none.

@@ -5,7 +5,6 @@ use super::roles::{Roles, Running};
 use super::{MemoryPlan, limits};
 use beam_control::telemetry::vitals::{PAUSE_MIN, SAMPLE_EVERY, Samples, UNSAVED_MAX};
 use beam_wire::env::Env;
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply};
 use beam_wire::message::vitals::{Ailment, Counters, Packets};
 use beam_wire::quic::Peers;

@@ -9,7 +9,6 @@ use beam_segments::Order;
 use beam_store::{Frequent, Selection, Snapshot, StorageError, Store, Versions, facts_at};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
-use beam_wire::internal::PatternInternals;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Fact, LogIndex, Point, Range, Space, TermId};
 use std::sync::Arc;

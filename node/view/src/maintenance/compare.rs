@@ -12,9 +12,8 @@ use beam_control::verify::verify;
 use beam_remote::copy::replicas;
 use beam_remote::view::{View, Views};
 use beam_wire::env::Env;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::view::ViewState;
-use beam_wire::topology::Additions;
+use beam_wire::topology::COMPARE_EVERY;
 use beam_wire::{LogIndex, Name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,11 +27,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// Never returns.
 pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>) {
     let interval = || {
-        cluster
-            .directory
-            .topology()
-            .map_or_else(Additions::default, |topology| topology.additions())
-            .compare_every
+        let topology = cluster.directory.topology();
+        topology.and_then(|live| live.get().view.compare_every).unwrap_or(COMPARE_EVERY)
     };
     // Replicas that have started together take different turns.
     let share = 0.75 + env.random_below(250) as f64 / 1000.0;

@@ -27,7 +27,6 @@ use crate::lifecycle::role::ViewRole;
 use crate::maintenance::erase::erase_all;
 use crate::refusal::Refusal;
 use beam_wire::database::Erasure;
-use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Call;
 use beam_wire::message::database::{DatabaseKey, ViewDatabases};
 use beam_wire::message::fragment::ViewSample;

@@ -16,7 +16,6 @@ use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
 use beam_shacl::Task;
 use beam_wire::env::{Control, Size};
-use beam_wire::internal::HandleInternals;
 use beam_wire::message::Call;
 use beam_wire::message::contain::Involvement;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};

@@ -18,7 +18,6 @@ use beam_store::{HeldRanges, Store};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
-use beam_wire::internal::EnvInternals;
 use beam_wire::{CallError, DatabaseId, Range, Space, TermId, Version};
 use std::sync::{Arc, RwLock};
 use tokio::sync::Semaphore;

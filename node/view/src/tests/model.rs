@@ -7,7 +7,6 @@ use beam_wire::command::{
     Release, Verdict,
 };
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::log::Entry;
 use beam_wire::{
     Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version,

@@ -23,8 +23,6 @@ use beam_wire::command::{
 };
 use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
-use beam_wire::internal::AccessPathInternals;
-use beam_wire::internal::ReceiptInternals;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
 use beam_wire::mutant::{Mutant, is_mutated};

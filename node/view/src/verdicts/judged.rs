@@ -6,7 +6,6 @@ use beam_store::{ClearedGraphs, StorageError};
 use beam_wire::command::{
     AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict,
 };
-use beam_wire::internal::AccessPathInternals;
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
 use std::collections::BTreeSet;
 

@@ -9,7 +9,6 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_backup::continuous::testing::entries;
 use beam_backup::continuous::verify::verify;
-use beam_client_core::internal::BackupCalls;
 use beam_tests::backups::bucket;
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use std::rc::Rc;

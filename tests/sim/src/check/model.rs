@@ -11,7 +11,6 @@ use beam_wire::command::{
 };
 use beam_wire::database::{DatabaseId, DatabaseName, Envelope};
 use beam_wire::fact::GraphPattern;
-use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::Entry;
 use beam_wire::settings::RESERVED;

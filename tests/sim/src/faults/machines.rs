@@ -103,8 +103,8 @@ pub async fn slow_down(fault: &Fault<'_>) {
 /// one before is back or not.
 pub async fn switch_local_reads(fault: &Fault<'_>) {
     let Fault { site, event, .. } = fault;
-    site.edit_topology(|topology| topology.log.read_lease ^= true);
-    fault.fire(if site.topology().log.read_lease { "on" } else { "off" });
+    site.edit_topology(|topology| topology.log.local_reads ^= true);
+    fault.fire(if site.topology().log.local_reads { "on" } else { "off" });
 
     let machines = site.machines_that(|machine| machine.has(Role::Log));
     for machine in &machines {

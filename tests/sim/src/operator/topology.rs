@@ -25,7 +25,7 @@ pub async fn change(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<(
 
 /// Gives each datacenter a spare for each of the two roles that it has, unless that was done.
 pub async fn add_spares(site: &Rc<Site>, chance: &Chance) -> Result<()> {
-    if !site.cluster.borrow().additions.log_spares.is_empty() {
+    if !site.topology().log_spares.is_empty() {
         return Ok(());
     }
     let topology = site.topology();
@@ -35,7 +35,7 @@ pub async fn add_spares(site: &Rc<Site>, chance: &Chance) -> Result<()> {
         for role in [Role::Log, Role::View].into_iter().filter(is_there) {
             let name = name(&format!("{datacenter}-spare-{role}"));
             if role == Role::Log {
-                site.cluster.borrow_mut().additions.log_spares.insert(name.clone());
+                site.edit_topology(|topology| topology.log_spares.extend([name.clone()]));
             }
             site.add_machine(Node {
                 name,

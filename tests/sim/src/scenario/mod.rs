@@ -221,7 +221,7 @@ impl Scenario {
 
     /// Whether the cluster has local reads at any time.
     pub fn has_local_reads(&self) -> bool {
-        self.topology.log.read_lease || self.has(Kind::LocalReadsSwitched)
+        self.topology.log.local_reads || self.has(Kind::LocalReadsSwitched)
     }
 
     pub fn has(&self, kind: Kind) -> bool {
@@ -271,7 +271,7 @@ impl fmt::Display for Scenario {
             count(Role::View),
             count(Role::Api)
         )?;
-        if topology.log.read_lease {
+        if topology.log.local_reads {
             match self.clock_error {
                 Some(error) => write!(f, "local reads, with clocks within {error:?}; ")?,
                 None => write!(f, "local reads; ")?,

@@ -182,7 +182,7 @@ impl Story {
             &Chance::new(seed, "topology"),
         );
         if let Some(local_reads) = self.local_reads {
-            topology.log.read_lease = local_reads;
+            topology.log.local_reads = local_reads;
         }
 
         if self.events.iter().any(|event| event.during.is_some()) {

@@ -105,7 +105,7 @@ fn build(layout: Layout, chance: &Chance) -> Topology {
     let mut topology = builder.build();
     topology.verdicts.slots_log2 = chance.pick(&[10, 12, 14]);
     topology.verdicts.window = chance.pick(&[60, 300, 1_000_000]);
-    topology.log.read_lease = chance.one_in(2);
+    topology.log.local_reads = chance.one_in(2);
     topology.log.preferred = chance.one_in(3).then(|| topology.datacenters[0].clone());
     topology.log.keep_entries = Some(chance.pick(&[1, 20, 200]));
     topology.log.segment_mib = Some(1);

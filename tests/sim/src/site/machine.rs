@@ -8,7 +8,6 @@ use beam_disk::sim::{Loss, SimDisk};
 use beam_server::node::{Ending, Node, NodeOptions, Progress};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimHost;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::{LiveTopology, NotReloaded};
 use beam_wire::{Name, Role, topology};
 use std::cell::{Cell, RefCell};
@@ -142,7 +141,6 @@ impl Machine {
             topology.set(
                 topology.get().reload(&site.topology(), std::slice::from_ref(&self.name))?.topology,
             );
-            topology.set_additions(site.cluster.borrow().additions.clone());
         }
         Ok(())
     }
@@ -241,7 +239,7 @@ impl Machine {
             self.stop.set(None);
             site.recorder.note(&self.name, "starts");
             let options = self.options(&site);
-            let topology = site.cluster.borrow().following(options.topology.clone());
+            let topology = LiveTopology::new(options.topology.clone());
             self.topology.replace(Some(topology.clone()));
             let started =
                 env.tasks().spawn_raw(Node::start_following(env.clone(), options, topology)).await;

@@ -78,11 +78,11 @@ impl Site {
         recorder: Rc<Recorder>,
     ) -> Result<Rc<Site>> {
         let mut cluster = SimCluster::prepare(world.clone(), 0.0, |topology| {
-            *topology = scenario.topology.clone()
+            *topology = scenario.topology.clone();
+            topology.log.clock_error = scenario.clock_error;
         })?;
         let (env, topology) = (cluster.env(), cluster.topology.clone());
         cluster.lifetime = days(365);
-        cluster.additions.clock_error = scenario.clock_error;
         cluster.grant = databases::grant(&scenario);
         let mut clients = Vec::new();
         for home in &topology.datacenters {

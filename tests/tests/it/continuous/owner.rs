@@ -6,7 +6,6 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::{prune, prune_discarding};
 use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_client_core::internal::StatusCalls;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_testbed::name;
 use beam_tests::backups::bucket;

@@ -10,7 +10,6 @@ mod witnesses;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
-use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Health, diagnose, gather};
 use beam_remote::log::RemoteLog;
 use beam_server::local::checks;
@@ -20,7 +19,6 @@ use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::{Apply, Change, Plan};
-use beam_wire::topology::Additions;
 use beam_wire::{ClientRole, LogIndex, Role};
 use std::time::Duration;
 
@@ -60,16 +58,11 @@ struct Site {
 impl Site {
     /// Returns once `beam status` says HEALTHY.
     async fn start(world: SimWorld, topology: TopologyBuilder) -> Result<Site> {
-        Site::start_with(world, topology, Additions::default()).await
+        Site::start_with(world, topology.build()).await
     }
 
-    async fn start_with(
-        world: SimWorld,
-        topology: TopologyBuilder,
-        additions: Additions,
-    ) -> Result<Site> {
-        let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = topology.build())?;
-        cluster.additions = additions;
+    async fn start_with(world: SimWorld, topology: beam_wire::topology::Topology) -> Result<Site> {
+        let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = topology)?;
         cluster.lifetime = seconds(24 * 3600);
         for node in &cluster.topology.clone().nodes {
             cluster.start_node(&node.name).await?;

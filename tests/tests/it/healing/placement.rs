@@ -2,7 +2,6 @@
 
 use super::{PATIENCE, Site};
 use anyhow::Result;
-use beam_client_core::internal::StatusCalls;
 use beam_server::local::checks::leader_datacenter;
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::{seconds, with_large_stack};

@@ -8,20 +8,14 @@ use beam_tests::{seconds, with_large_stack};
 use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Change;
-use beam_wire::topology::Additions;
 
 const SPARE_AFTER_SECONDS: u64 = 20;
 
-async fn with_spare_in_or(world: SimWorld) -> Result<Site> {
-    let mut additions = Additions::default();
-    additions.log_spares.insert(name("spare"));
-    additions.log_spare_after = Some(seconds(SPARE_AFTER_SECONDS));
-    let site = Site::start_with(
-        world,
-        two_and_a_witness(&[]).node("spare", "or", &[Role::Log]),
-        additions,
-    )
-    .await?;
+async fn with_spare_in(datacenter: &str, world: SimWorld) -> Result<Site> {
+    let mut topology = two_and_a_witness(&[]).node("spare", datacenter, &[Role::Log]).build();
+    topology.log_spares.insert(name("spare"));
+    topology.log.spare_after = Some(seconds(SPARE_AFTER_SECONDS));
+    let site = Site::start_with(world, topology).await?;
     assert_eq!(site.members().await?, "log-ie log-or log-va spare?");
     Ok(site)
 }
@@ -32,7 +26,7 @@ fn a_spare_replaces_a_dead_voter_which_returns_as_the_spare() {
 }
 
 async fn replacement(world: SimWorld) -> Result<()> {
-    let mut site = with_spare_in_or(world).await?;
+    let mut site = with_spare_in("or", world).await?;
     for (dead, members) in
         [("log-or", "log-ie log-or? log-va spare"), ("spare", "log-ie log-or log-va spare?")]
     {
@@ -72,7 +66,7 @@ fn a_spare_waits_during_a_pause_a_drain_and_an_outage_of_its_datacenter() {
 }
 
 async fn waiting(world: SimWorld) -> Result<()> {
-    let mut site = with_spare_in_or(world).await?;
+    let mut site = with_spare_in("or", world).await?;
     let stays = async |site: &Site, seconds_more: u64| {
         site.env.sleep(seconds(seconds_more)).await;
         anyhow::Ok(site.members().await? == "log-ie log-or log-va spare?")
@@ -106,7 +100,7 @@ fn a_pause_needs_only_a_majority_of_the_voters_and_keeps_no_empty_voter_out() {
 }
 
 async fn pausing(world: SimWorld) -> Result<()> {
-    let mut site = with_spare_in_or(world).await?;
+    let mut site = with_spare_in("or", world).await?;
     site.cluster.lose_datacenter(&name("or"), Loss::Unsynced).await;
     site.pause_repairs(Some(seconds(3600))).await?;
 
@@ -128,11 +122,7 @@ fn a_spare_takes_over_although_the_leader_keeps_changing() {
 }
 
 async fn changing_leaders(world: SimWorld) -> Result<()> {
-    let mut additions = Additions::default();
-    additions.log_spares.insert(name("spare"));
-    additions.log_spare_after = Some(seconds(SPARE_AFTER_SECONDS));
-    let topology = two_and_a_witness(&[]).node("spare", "ie", &[Role::Log]);
-    let mut site = Site::start_with(world, topology, additions).await?;
+    let mut site = with_spare_in("ie", world).await?;
 
     site.cluster.kill_node(&name("log-ie"), Loss::Unsynced).await;
     for leader in ["log-or", "log-va"].repeat(3) {

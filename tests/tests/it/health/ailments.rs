@@ -5,7 +5,6 @@ use super::site::{PATIENCE, Setup, Site, smallest, text};
 use super::stories::LOG;
 use crate::verify::forge;
 use anyhow::{Context, Result, bail, ensure};
-use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Health, Severity};
 use beam_control::verify::verify;
 use beam_disk::Disk;
@@ -160,7 +159,7 @@ pub async fn half_of_the_replicas_differ(setup: Setup) -> Result<Site> {
         forge(&site.cluster, &name(view))?;
     }
     site.start(&FORGED).await?;
-    site.cluster.additions.compare_every = seconds(20);
+    std::sync::Arc::make_mut(&mut site.cluster.topology).view.compare_every = Some(seconds(20));
     site.cluster.reload_topology()?;
     says(
         &site.diagnosed().await?,

@@ -11,7 +11,6 @@ use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::identity::ClientRole;
-use beam_wire::internal::IncomingInternals;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Entries, Entry, LogInfoReply};
 use beam_wire::message::support::Support;

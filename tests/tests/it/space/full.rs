@@ -3,7 +3,6 @@
 use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, Position, Term};
-use beam_client_core::internal::StatusCalls;
 use beam_testbed::eventually;
 use beam_tests::{noise, seconds};
 use beam_wire::Role;

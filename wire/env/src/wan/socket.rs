@@ -19,16 +19,15 @@ const HEADER_BYTES: usize = 28;
 const SEND_ATTEMPTS: usize = 20;
 const SEND_AGAIN_AFTER: Duration = Duration::from_micros(50);
 
-/// Opens a socket. `place` returns where it is, from the address that it is bound to.
+/// Opens a socket in a place.
 pub fn bind<P: Place>(
     wan: &Arc<Emulation<P>>,
     env: &Env,
     address: SocketAddr,
-    place: impl FnOnce(SocketAddr) -> P,
+    place: P,
 ) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     let udp = UdpSockets.bind(env, address)?;
-    let (wan, place, chance) =
-        (wan.clone(), place(udp.local_addr()?), AtomicU64::new(env.random_u64()));
+    let (wan, chance) = (wan.clone(), AtomicU64::new(env.random_u64()));
     let open = Arc::new(RwLock::new(Some(udp.clone())));
     Ok(Arc::new(TransmitBy(Socket { wan, place, udp, open, chance })))
 }

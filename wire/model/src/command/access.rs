@@ -66,13 +66,9 @@ impl AccessPath {
             chain(8, []),
         ]
     }
-}
 
-/// Methods of [`AccessPath`] that are not part of the SDK.
-#[easy_ext::ext(AccessPathInternals)]
-pub impl AccessPath {
     /// The graph hash of its facts in one graph.
-    fn hash_in(&self, graph: TermId) -> u64 {
+    pub fn hash_in(&self, graph: TermId) -> u64 {
         match self {
             // The slot is that of the plain hash, so it costs writes nothing.
             AccessPath::Graph(_) | AccessPath::Everything => {
@@ -83,25 +79,25 @@ pub impl AccessPath {
     }
 
     /// The graph hashes that a fact has beside its [plain ones](AccessPath::classes).
-    fn classes_in_graph(points: [Point; 4]) -> [u64; 6] {
+    pub fn classes_in_graph(points: [Point; 4]) -> [u64; 6] {
         let [with_terms @ .., _graph, _everything] = AccessPath::classes(points);
         with_terms.map(|hash| in_graph(hash, points[3]))
     }
 
     /// Whether a hash is a graph hash. One plain hash in 17 billion looks like one.
-    fn is_graph_hash(hash: u64) -> bool {
+    pub fn is_graph_hash(hash: u64) -> bool {
         hash & !SLOT_BITS == GRAPH_HASH
     }
 
     /// The hashes that a reader of a graph adds, so that it conflicts with the clears of that
     /// graph.
-    fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
+    pub fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
         let is_among_named = graph != TermId::DEFAULT_GRAPH && !RESERVED.is_system(&graph);
         std::iter::once(clear_of(graph)).chain(is_among_named.then(clear_of_named))
     }
 
     /// The hashes that a clear writes.
-    fn cleared_by(graphs: GraphPattern) -> Vec<u64> {
+    pub fn cleared_by(graphs: GraphPattern) -> Vec<u64> {
         match graphs {
             GraphPattern::Default => vec![clear_of(TermId::DEFAULT_GRAPH)],
             GraphPattern::Named(graph) => vec![clear_of(graph)],
@@ -111,7 +107,7 @@ pub impl AccessPath {
     }
 
     /// The hashes whose write conflicts with every earlier read of a graph, whichever that is.
-    fn outdating_all() -> Vec<u64> {
+    pub fn outdating_all() -> Vec<u64> {
         [AccessPath::cleared_by(GraphPattern::Any), RESERVED.system().map(clear_of).to_vec()]
             .concat()
     }

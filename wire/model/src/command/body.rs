@@ -245,13 +245,9 @@ impl Bulk {
         }
         self.transact.check()
     }
-}
 
-/// Methods of [`Bulk`] that are not part of the SDK.
-#[easy_ext::ext(BulkInternals)]
-pub impl Bulk {
     /// The bulk in a body, if that names an entry several times and is therefore not valid.
-    fn with_repeated_entries(body: &[u8]) -> Option<Bulk> {
+    pub fn with_repeated_entries(body: &[u8]) -> Option<Bulk> {
         let Command::Bulk(bulk) = codec::decode(&unpack(body).ok()?).ok()? else { return None };
         let mut seen = HashSet::new();
         let has_repeats = !bulk.entries().all(|index| seen.insert(index));

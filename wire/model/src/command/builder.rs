@@ -122,25 +122,21 @@ impl Builder {
             inserts: sorted(self.inserts),
         }
     }
-}
 
-/// Methods of [`Builder`] that are not part of the SDK.
-#[easy_ext::ext(BuilderInternals)]
-pub impl Builder {
     /// Makes room for so many further inserts, and for terms in their usual proportion.
-    fn reserve(&mut self, inserts: usize) {
+    pub fn reserve(&mut self, inserts: usize) {
         self.inserts.reserve(inserts);
         self.numbers.reserve(inserts / 2);
     }
 
     /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has
     /// checked their places.
-    fn insert_numbered(&mut self, fact: FactRef) {
+    pub fn insert_numbered(&mut self, fact: FactRef) {
         self.inserts.insert(fact);
     }
 
     /// The label of the blank node that was added last.
-    fn last_blank(&self) -> Option<&str> {
+    pub fn last_blank(&self) -> Option<&str> {
         let blanks = self.numbers.iter().filter_map(|(term, number)| match term {
             Term::Blank(label) => Some((number, label.as_str())),
             _ => None,
@@ -150,7 +146,7 @@ pub impl Builder {
 
     /// The number of a term, which is added if it is new. A transaction is invalid unless the term
     /// is valid, and a fact has it.
-    fn number_of(&mut self, term: Term) -> u32 {
+    pub fn number_of(&mut self, term: Term) -> u32 {
         let next = self.numbers.len() as u32;
         let bytes = text_bytes(&term);
         let number = *self.numbers.entry(term).or_insert(next);

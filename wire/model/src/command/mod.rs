@@ -16,12 +16,9 @@ mod release;
 mod size;
 mod stamp;
 
-pub use access::AccessPathInternals;
 pub use access::{AccessPath, GRAPH_READS_FORMAT};
-pub use body::BulkInternals;
 pub use body::CommandError;
 pub use builder::Builder;
-pub use builder::BuilderInternals;
 pub use bulk::{
     Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max,
 };
@@ -125,10 +122,6 @@ pub struct NewEpoch {
     /// epoch.
     pub kept: LogIndex,
 }
-
-/// The old name of [`NewEpoch`].
-#[deprecated(note = "renamed to `NewEpoch`")]
-pub type Begin = NewEpoch;
 
 /// A transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

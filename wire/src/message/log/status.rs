@@ -163,10 +163,6 @@ pub struct EpochStart {
     pub kept: LogIndex,
 }
 
-/// The old name of [`EpochStart`].
-#[deprecated(note = "renamed to `EpochStart`")]
-pub type EpochBegan = EpochStart;
-
 /// Up to which index the epoch `of` has the same entries as the newest epoch: `u64::MAX` for the
 /// newest epoch itself, none for an epoch that is not part of this log's history. `epochs` are all
 /// but the first, in order.

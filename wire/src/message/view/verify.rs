@@ -62,11 +62,3 @@ pub struct ScanReport {
 }
 
 call!(ViewVerify -> ViewVerifyReply);
-
-/// The old name of [`RangeChecksum`].
-#[deprecated(note = "renamed to `RangeChecksum`")]
-pub type RangeSum = RangeChecksum;
-
-/// The old name of [`ScanReport`].
-#[deprecated(note = "renamed to `ScanReport`")]
-pub type Scanned = ScanReport;

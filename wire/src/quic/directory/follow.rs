@@ -4,7 +4,6 @@ use super::{Background, Directory, DirectoryState, NodeAddress, Service, resolve
 use crate::env::{Env, Task};
 use crate::identity::Role;
 use crate::ids::Name;
-use crate::internal::PeersInternals;
 use crate::quic::Peers;
 use crate::topology::{LiveTopology, Topology, TopologyDns, service_name};
 use futures::future::{join_all, select_ok};
@@ -58,14 +57,10 @@ impl Directory {
     fn following(&self) -> MutexGuard<'_, Option<(LiveTopology, Task)>> {
         self.background.following.lock().expect("no panic while the task is locked")
     }
-}
 
-/// Methods of [`Directory`] that are not part of the SDK.
-#[easy_ext::ext(DirectoryFollowing)]
-pub impl Directory {
     /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new
     /// topology has for that role answers. So mistyped names or addresses do not cut a client off.
-    fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
+    pub fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
         self.start_following(topology, Some(peers.clone()));
     }
 }

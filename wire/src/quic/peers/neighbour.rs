@@ -9,8 +9,6 @@
 
 use super::{Inner, Peers};
 use crate::env::Env;
-use crate::internal::PeerInternals;
-use crate::internal::TasksInternals;
 use crate::quic::frame::{FrameReader, FrameWriter};
 use crate::quic::peer::Peer;
 use crate::quic::serve::dispatch;
@@ -73,13 +71,9 @@ impl Peers {
         is_that_node
             .then(|| Arc::new(Neighbour { pool: Arc::downgrade(&pool), number: OnceLock::new() }))
     }
-}
 
-/// Methods of [`Peers`] that are not part of the SDK.
-#[easy_ext::ext(PeersSharing)]
-pub impl Peers {
     /// From now on, the calls to a node stay in memory.
-    fn share_process_with(&self, node: OwnNode) {
+    pub fn share_process_with(&self, node: OwnNode) {
         self.inner.state().own_node = Some(node);
     }
 }

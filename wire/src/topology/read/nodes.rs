@@ -13,12 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::str::FromStr;
 
+pub(super) struct Nodes {
+    pub all: Vec<Node>,
+    pub log_spares: BTreeSet<Name>,
+}
+
 pub(super) fn nodes(
     faults: &Faults<'_>,
     root: &mut Section<'_>,
     datacenters: &[Located<Name>],
-    log_spares: &mut BTreeSet<Name>,
-) -> Vec<Node> {
+) -> Nodes {
     let known: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();
     let mut nodes: Vec<Node> = Vec::new();
     let mut taken: BTreeMap<SocketAddr, Name> = BTreeMap::new();
@@ -39,7 +43,7 @@ pub(super) fn nodes(
         }
     }
 
-    log_spares.extend(spares.iter().map(|spare| spare.value.clone()));
+    let log_spares = BTreeSet::from_iter(spares.iter().map(|spare| spare.value.clone()));
     let voters = Vec::from_iter(
         nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)),
     );
@@ -57,7 +61,7 @@ pub(super) fn nodes(
             );
         }
     }
-    nodes
+    Nodes { all: nodes, log_spares }
 }
 
 /// The ranges of the partitions of a view, ascending; all points if none is configured.

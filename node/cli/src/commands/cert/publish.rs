@@ -5,7 +5,6 @@ use anyhow::{Context, Result, bail, ensure};
 use beam_certs::{Authority, Credentials, Revocations};
 use beam_server::deliver_renewals;
 use beam_wire::env::Env;
-use beam_wire::internal::DirectoryInternals;
 use beam_wire::message::node::NodeRevocations;
 use beam_wire::quic::{Directory, DirectoryOptions, Lane, Peer, Peers};
 use beam_wire::{CallError, ClientRole, Code, Identity, Name, Role};

@@ -1,6 +1,5 @@
 //! `beam database`: creates, lists, drops and copies the databases of a cluster.
 
-use beam_client_core::internal::CatalogCalls;
 mod backup;
 mod copy;
 

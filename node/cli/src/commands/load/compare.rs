@@ -9,7 +9,6 @@ use crate::exit::ExitCode;
 use crate::options::report::Report;
 use anyhow::{Result, bail};
 use beam_client::{Answer, Client, FactChange, Position, SHAPES_GRAPH, Statement, Term, Version};
-use beam_client_core::internal::ContextCalls;
 use beam_load::plural::count;
 use beam_load::{HOW_TO_SKIP, Job, Numbers};
 use beam_rdf::isomorphism::{BlankFacts, Matching, first_label, has_blank_node, match_up, relabel};

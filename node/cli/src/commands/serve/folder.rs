@@ -13,7 +13,6 @@ use beam_server::local::template::{self, FIRST_DATACENTER};
 use beam_server::local::{DATA, Local, node_directory};
 use beam_server::node::FromBackup;
 use beam_wire::Name;
-use beam_wire::topology::Additions;
 use beam_wire::topology::{Node, Topology};
 use std::fs;
 use std::io::ErrorKind;
@@ -73,14 +72,8 @@ impl Folder {
             Some(text) => Topology::parse(text, &name)?,
             None => self.topology.clone(),
         };
-        let started = Local::start_one(
-            (topology, Additions::load(&self.file)?),
-            &self.data,
-            self.node.name.clone(),
-            backup,
-            audit,
-        )
-        .await;
+        let started =
+            Local::start_one(topology, &self.data, self.node.name.clone(), backup, audit).await;
         let hint = format!(
             "Stop what uses the port, or change the address of {} in {name}",
             self.node.name

@@ -2,7 +2,6 @@
 
 use beam_wire::Name;
 use beam_wire::env::Env;
-use beam_wire::internal::DirectoryInternals;
 use beam_wire::quic::{Directory, Lane, Peers};
 use futures::future::join_all;
 use serde_json::{Value, json};

@@ -9,7 +9,6 @@ use anyhow::{Context, Result, ensure};
 use beam_server::local::edit;
 use beam_server::local::template::{self, Kind, Machine};
 use beam_wire::Name;
-use beam_wire::topology::Additions;
 use beam_wire::topology::read_text;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -93,7 +92,7 @@ fn rewrite(file: &Path, report: Report, change: impl FnOnce(&str) -> Result<Stri
     let copy = file.with_extension("toml.old");
     fs::copy(file, &copy).with_context(|| format!("cannot write {}", copy.display()))?;
     let topology = template::write(file, &changed)?;
-    for warning in Additions::load(file)?.warnings(&topology) {
+    for warning in topology.warnings() {
         eprintln!("warning: {warning}");
     }
     report_written(report, file, &topology);

@@ -5,7 +5,7 @@ use super::summary;
 use crate::client::connection::topology_at;
 use crate::options::report::Output;
 use anyhow::Result;
-use beam_wire::topology::{Additions, Fault, Node, Topology, TopologyError};
+use beam_wire::topology::{Fault, Node, Topology, TopologyError};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -18,7 +18,7 @@ pub fn run(file: &Path, output: Output) -> Result<()> {
 
 fn print_text(file: &Path) -> Result<()> {
     let topology = topology_at(file)?;
-    for warning in Additions::load(file)?.warnings(&topology) {
+    for warning in topology.warnings() {
         eprintln!("warning: {warning}");
     }
     println!("{}: {}", file.display(), summary(&topology));
@@ -34,13 +34,12 @@ fn print_json(file: &Path) -> Result<()> {
         Err(TopologyError::Unreadable { .. }) => return Ok(loaded.map(drop)?),
     };
     let topology = loaded.as_ref().ok();
-    let additions = Additions::load(file).unwrap_or_default();
     let document = json!({
         "version": 1,
         "file": file.display().to_string(),
         "valid": topology.is_some(),
         "errors": Vec::from_iter(faults.iter().map(fault)),
-        "warnings": topology.map(|topology| additions.warnings(topology)).unwrap_or_default(),
+        "warnings": topology.map(Topology::warnings).unwrap_or_default(),
         "cluster": topology.map(|topology| &topology.cluster),
         "datacenters": Vec::from_iter(topology.iter().flat_map(|topology| &topology.datacenters)),
         "nodes": Vec::from_iter(topology.iter().flat_map(|topology| &topology.nodes).map(node)),

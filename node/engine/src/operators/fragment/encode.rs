@@ -8,7 +8,6 @@ use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::keys::{Inserted, KeySet};
 use beam_wire::env::Size;
-use beam_wire::internal::SizesInternals;
 use beam_wire::message::query::PieceRows;
 use beam_wire::{CallError, Code, TermId};
 

@@ -27,7 +27,6 @@ use crate::rows::slot::Slot;
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_wire::env::Size;
 use beam_wire::graphs::Graphs;
-use beam_wire::internal::SizesInternals;
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::Piece;
 use beam_wire::message::request::{FragmentReply, PartialOptions};

@@ -8,7 +8,6 @@ use crate::pipeline::key::fingerprint;
 use crate::protocols::{sparql, tags};
 use crate::share::Permit;
 use beam_client::{DEFAULT_GRAPH, Statement};
-use beam_client_core::internal::StatementInternals;
 use beam_engine::Request;
 use beam_wire::message::request::TemplateGraphs;
 use hyper::header::CONTENT_TYPE;

@@ -24,7 +24,6 @@ use crate::protocols::{sparql, tags};
 use crate::rights::Right;
 use crate::routes::{Address, Effect};
 use beam_client::{Client, ClientError, Edit, Graphs, Isolation, OpenTransaction, TransactionKey};
-use beam_client_core::internal::OpenTransactionInternals;
 use beam_engine::Request;
 use beam_wire::message::open::Opened;
 use beam_wire::{Code, DatabaseName, Position, Term, TransactionId};

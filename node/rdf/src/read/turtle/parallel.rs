@@ -10,7 +10,6 @@ use crate::read::statements::{Graph, Statements};
 use crate::read::text::LineAndColumn;
 use crate::read::{Found, Quad};
 use beam_wire::env::Size;
-use beam_wire::internal::EnvInternals;
 use std::sync::{Mutex, PoisonError};
 
 /// With several parts for each thread, all threads end at about the same time.

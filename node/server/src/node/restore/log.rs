@@ -12,7 +12,6 @@ use beam_log::recovery::restore::Stage;
 use beam_log::storage::error::StoreError;
 use beam_log::types::LogNode;
 use beam_remote::view;
-use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::{Apply, Change};
 use beam_wire::{Name, Role, Version};
 use futures::future::join_all;
@@ -105,7 +104,7 @@ pub async fn add_members(start: &Start) -> Result<()> {
 
 /// The log nodes that vote. Spares and those of read regions add themselves to the log.
 fn members(start: &Start) -> Vec<LogNode> {
-    let spares = start.live.additions().log_spares;
+    let spares = &start.live.get().log_spares;
     log_options(&start.topology, &start.node)
         .members
         .into_iter()
