@@ -35,7 +35,7 @@ pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};
 pub use values::{
     Accumulator, Aggregate, Cell, FloatSum, List, Number, Operand, Operator, Spread, Statistic,
-    Value, Width, append_sort_key, binary, minus, plus, sort_key, term_bytes,
+    Value, Width, append_sort_key, binary, check_served, minus, plus, sort_key, term_bytes,
 };
 
 pub use beam_rdf::star::PREFIX as REIFIER_PREFIX;

@@ -4,7 +4,7 @@ use super::sets::Nodes;
 use super::validator::Validator;
 use beam_engine::parts::{Meter, terms_with};
 use beam_engine::{Id, Result};
-use beam_functions::{Budget, Stopped, Value};
+use beam_functions::{Budget, Cell, Stopped, Value, check_served};
 use beam_geo::Geometry;
 use oxrdf::{Literal, Term};
 
@@ -25,7 +25,11 @@ impl Validator<'_, '_> {
                 Term::Literal(literal) if Geometry::is_datatype(literal.datatype().as_str()) => {
                     meter.transient(|meter| may_be_geometry(&literal, meter)).await?
                 }
-                other => Value::of(&other).is_some(),
+                // Only a valid literal is beyond the limits.
+                other => {
+                    Value::of(&other).is_some()
+                        || check_served(&Cell::Borrowed(other.as_ref())).is_err()
+                }
             };
             if !is_well_formed {
                 ill_formed.push(id);

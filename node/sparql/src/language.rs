@@ -127,7 +127,12 @@ impl Tags<'_> {
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
             Child::Pattern(Pattern::Values(values)) => return self.respell(values),
-            Child::Pattern(pattern @ Pattern::Triples(_)) => return self.join_stored(pattern),
+            Child::Pattern(pattern @ (Pattern::Triples(_) | Pattern::Path(_))) => {
+                return self.join_stored(pattern);
+            }
+            Child::Pattern(Pattern::Filter(inner, conditions)) if !self.variables.is_empty() => {
+                return self.rewrite_filter(inner, conditions);
+            }
             Child::Expression(Expression::Exists(pattern)) => {
                 return self.rewrite_tested(pattern, &self.variables);
             }
@@ -195,9 +200,9 @@ impl Tags<'_> {
         let mut tested = self.tested.clone();
         let mut stored = HashSet::new();
         let mut conditions = Vec::new();
-        for element in elements {
-            let own = self.certain_tags(element);
-            match &mut *element {
+        for mut element in std::mem::take(elements) {
+            let own = self.certain_tags(&element);
+            match &mut element {
                 Element::Minus(pattern) => self.rewrite_tested(pattern, &self.variables),
                 other => {
                     let inner =
@@ -205,8 +210,16 @@ impl Tags<'_> {
                     other.children_mut(&mut |child| inner.rewrite(child))
                 }
             }
+            match &mut element {
+                Element::Minus(pattern) => self.copy_stored(pattern, &stored, elements),
+                Element::Bind(_, value) => self.copy_for_exists(value, &stored, elements),
+                Element::Optional(_, tests) => {
+                    tests.iter_mut().for_each(|test| self.copy_for_exists(test, &stored, elements))
+                }
+                _ => {}
+            }
             for tag in own {
-                match element {
+                match &mut element {
                     Element::Join(pattern) if stored.contains(&tag) => {
                         conditions.push(self.compare_later(pattern, &tag))
                     }
@@ -217,15 +230,72 @@ impl Tags<'_> {
                     _ => tested.extend([tag]),
                 }
             }
-            if let (Element::Join(Pattern::Triples(triples)), false) =
-                (element, self.has_usual_case)
-            {
-                triples
-                    .iter()
-                    .for_each(|own| own.variables(&mut |own| stored.extend([own.clone()])));
+            if let Element::Join(pattern) = &element {
+                self.add_stored(pattern, &mut stored);
             }
+            elements.push(element);
         }
         *group = std::mem::take(group).filtered(conditions);
+    }
+
+    fn rewrite_filter(&self, inner: &mut Pattern, conditions: &mut [Expression]) {
+        self.rewrite(Child::Pattern(inner));
+        let (mut stored, mut copies) = (HashSet::new(), Vec::new());
+        self.add_stored(inner, &mut stored);
+        for condition in conditions {
+            self.rewrite(Child::Expression(condition));
+            self.copy_for_exists(condition, &stored, &mut copies);
+        }
+        if !copies.is_empty() {
+            copies.insert(0, Element::Join(std::mem::take(inner)));
+            *inner = Pattern::Sequence(copies);
+        }
+    }
+
+    /// Adds the variables that a pattern binds to stored terms in every row.
+    fn add_stored(&self, pattern: &Pattern, stored: &mut HashSet<Variable>) {
+        match pattern {
+            _ if self.has_usual_case => {}
+            Pattern::Triples(_) | Pattern::Path(_) => {
+                pattern.variables(&mut |own| stored.extend([own.clone()]))
+            }
+            Pattern::Sequence(elements) => {
+                for element in elements {
+                    if let Element::Join(inner) = element {
+                        self.add_stored(inner, stored);
+                    }
+                }
+            }
+            Pattern::Filter(inner, _) | Pattern::Graph(_, inner) => self.add_stored(inner, stored),
+            _ => {}
+        }
+    }
+
+    /// Lets the tags of a MINUS or an EXISTS meet copies in lower case of the stored strings
+    /// outside, and adds the BINDs that make those copies.
+    fn copy_stored(
+        &self,
+        test: &mut Pattern,
+        stored: &HashSet<Variable>,
+        binds: &mut Vec<Element>,
+    ) {
+        for tag in self.tags_of(test).into_iter().filter(|tag| stored.contains(tag)) {
+            let copy = self.hide(test, &tag);
+            binds.push(Element::Bind(copy, self.lowered(tag)));
+        }
+    }
+
+    fn copy_for_exists(
+        &self,
+        expression: &mut Expression,
+        stored: &HashSet<Variable>,
+        binds: &mut Vec<Element>,
+    ) {
+        expression.children_mut(&mut |child| match child {
+            Child::Pattern(test) => self.copy_stored(test, stored, binds),
+            Child::Expression(operand) => self.copy_for_exists(operand, stored, binds),
+            Child::Variable(_) => {}
+        });
     }
 
     /// The variables to which an element gives a tag, and nothing else.
@@ -243,6 +313,9 @@ impl Tags<'_> {
                 .filter(|element| !matches!(element, Element::Optional(..)))
                 .flat_map(|element| self.certain_tags(element))
                 .collect(),
+            Pattern::Union(branches) => (branches.iter().map(|branch| self.tags_of(branch)))
+                .reduce(|all, own| all.into_iter().filter(|tag| own.contains(tag)).collect())
+                .unwrap_or_default(),
             Pattern::Project(inner, kept) | Pattern::Group(inner, kept, _) => {
                 self.tags_of(inner).into_iter().filter(|tag| kept.contains(tag)).collect()
             }
@@ -259,16 +332,26 @@ impl Tags<'_> {
     /// Renames a tag in a pattern, and returns the condition that joins it with the stored string
     /// of its old name. An unbound variable joins with anything.
     fn compare_later(&self, pattern: &mut Pattern, tag: &Variable) -> Expression {
+        let hidden = Expression::Variable(self.hide(pattern, tag));
+        let is_same = Expression::call("sameTerm", vec![hidden, self.lowered(tag.clone())]);
+        Expression::call("COALESCE", vec![is_same, Expression::Literal(true.into())])
+    }
+
+    /// Renames a variable in a pattern, and returns the new name.
+    fn hide(&self, pattern: &mut Pattern, variable: &Variable) -> Variable {
         let hidden = self.hidden_variable();
         pattern.variables_mut(&mut |own| {
-            if own == tag {
+            if own == variable {
                 *own = hidden.clone();
             }
         });
-        let mut stored = Expression::Variable(tag.clone());
-        self.lower(&mut stored);
-        let is_same = Expression::call("sameTerm", vec![Expression::Variable(hidden), stored]);
-        Expression::call("COALESCE", vec![is_same, Expression::Literal(true.into())])
+        hidden
+    }
+
+    fn lowered(&self, variable: Variable) -> Expression {
+        let mut lowered = Expression::Variable(variable);
+        self.lower(&mut lowered);
+        lowered
     }
 
     fn hidden_variable(&self) -> Variable {
@@ -292,19 +375,22 @@ impl Tags<'_> {
 
     /// Lets a stored string join with a tag in any case. The arguments of a property function stay.
     fn join_stored(&self, pattern: &mut Pattern) {
-        let Pattern::Triples(triples) = pattern else { return };
         let is_function = |predicate: &Name| {
             matches!(predicate, Name::Iri(iri)
                 if *iri == rdf::FIRST || iri.as_str().starts_with("http://jena.apache.org/"))
         };
-        let has_function = || triples.iter().any(|triple| is_function(&triple.predicate));
-        if self.has_usual_case || self.tested.is_empty() || has_function() {
-            return;
-        }
+        let ends = match pattern {
+            _ if self.has_usual_case || self.tested.is_empty() => return,
+            Pattern::Triples(triples) if !triples.iter().any(|own| is_function(&own.predicate)) => {
+                triples.iter_mut().map(|triple| &mut triple.object).collect()
+            }
+            Pattern::Path(path) => vec![&mut path.subject, &mut path.object],
+            _ => return,
+        };
 
         let mut renamed: Vec<[Variable; 2]> = Vec::new();
-        for triple in triples {
-            let TermPattern::Variable(object) = &mut triple.object else { continue };
+        for end in ends {
+            let TermPattern::Variable(object) = end else { continue };
             if let Some([_, stored]) = renamed.iter().find(|[tag, _]| tag == object) {
                 *object = stored.clone();
             } else if self.tested.contains(object) {
@@ -315,11 +401,8 @@ impl Tags<'_> {
         if renamed.is_empty() {
             return;
         }
-        let binds = renamed.into_iter().map(|[tag, stored]| {
-            let mut lowered = Expression::Variable(stored);
-            self.lower(&mut lowered);
-            Element::Bind(tag, lowered)
-        });
+        let binds =
+            renamed.into_iter().map(|[tag, stored]| Element::Bind(tag, self.lowered(stored)));
         let triples = Element::Join(std::mem::take(pattern));
         *pattern = Pattern::Sequence([triples].into_iter().chain(binds).collect());
     }

@@ -50,6 +50,12 @@ fn annotations_stay_with_their_quoted_triples_through_variables() {
             says,
             "urn:c",
         ),
+        (
+            "<< :a :p :b >> :src 1",
+            "DELETE { ?t :src ?x } WHERE { ?t :src ?x FILTER NOT EXISTS { ?t !:src ?o } }",
+            sources,
+            "",
+        ),
         (":c :says << :a :p :b >>", "DELETE WHERE { << :a :p :b >> ?p ?o }", says, "urn:c"),
         (
             "GRAPH :g { :c :says << << :a :p :b >> :src 1 >> }",
@@ -131,6 +137,7 @@ fn a_value_beyond_the_limits_fails_the_query() {
         "(xsd:integer(STR(?n)) AS ?x) { :a :n ?n }",
         "(SUM(?n) AS ?x) { :a :n ?n }",
         "(MIN(?n) AS ?x) { :a :n ?n }",
+        "* { :a :n ?n } ORDER BY ?n LIMIT 1",
         "(COALESCE(?n * ?n, 0) AS ?x) { :a :half ?n }",
     ] {
         let reply = query(&beam, &format!("SELECT {rest}")).reply();
@@ -140,8 +147,23 @@ fn a_value_beyond_the_limits_fails_the_query() {
             reply.text()
         );
     }
-    let reply = query(&beam, "ASK { :a :when ?t FILTER(?t > '2000-01-01'^^xsd:date) }").reply();
-    assert!(reply.status >= 400 && reply.text().contains("trillion years"), "{}", reply.text());
+    for test in [
+        "?t > '2000-01-01'^^xsd:date",
+        "'4000000000000-01-01'^^xsd:date + 'P2000000000000Y'^^xsd:yearMonthDuration",
+        "'PT1S'^^xsd:dayTimeDuration * 1e30",
+    ] {
+        let reply = query(&beam, &format!("ASK {{ :a :when ?t FILTER({test}) }}")).reply();
+        assert!(reply.status >= 400 && reply.text().contains("trillion years"), "{}", reply.text());
+    }
+
+    let short = "FILTER(STRLEN(STR(?n)) < 100)";
+    for guarded in [
+        format!("?s :n ?n {short} FILTER(?n > 0)"),
+        format!("?s :n ?n FILTER(?n > 0 && ?n < 9) {short}"),
+        format!("{{ SELECT ?n {{ ?s :n ?n {short} }} }} FILTER(?n > 0)"),
+    ] {
+        assert_eq!(query(&beam, &format!("SELECT ?n {{ {guarded} }}")).rows(), "1", "{guarded}");
+    }
 
     assert_eq!(
         query(&beam, "SELECT (STRLEN(STR(?n)) AS ?x) { :a :n ?n FILTER(isNumeric(?n)) }").rows(),
@@ -183,6 +205,44 @@ fn the_label_service_fills_the_gaps_of_an_optional() {
 }
 
 #[test]
+fn a_named_text_of_the_label_service_joins_in_any_order() {
+    let home = Home::small();
+    let beam = home.dev();
+    update(&beam, "INSERT DATA { :a a :T ; rdfs:label 'Ann'@en . :b a :T ; rdfs:label 'Bo'@en }");
+    let service = "SERVICE <http://wikiba.se/ontology#label> \
+                   { [] <http://wikiba.se/ontology#language> 'en' . ?i rdfs:label ?n }";
+    for (pattern, expected) in [
+        (format!("VALUES ?n {{ 'Ann'@en }} ?i a :T {service}"), "urn:a"),
+        (format!("?j rdfs:label ?n . ?i a :T {service}"), "urn:a urn:b"),
+        (format!("{service} :b rdfs:label ?n . ?i a :T"), "urn:b"),
+        (format!("?i a :T {service} MINUS {{ :a rdfs:label ?n }}"), "urn:b"),
+    ] {
+        let text = format!("SELECT ?i {{ {pattern} }} ORDER BY ?i");
+        assert_eq!(query(&beam, &text).rows(), expected, "{pattern}");
+    }
+}
+
+#[test]
+fn a_wildcard_in_a_transaction_deletes_annotations_and_keeps_the_quoted_triple() {
+    let home = Home::small();
+    let beam = home.dev();
+    star_update(&beam, "INSERT DATA { << :a :p :b >> :src 1 . :c :says << :a :p :b >> }");
+    let begun = beam.post("/repositories/default/transactions", "text/plain", "").expect(201);
+    let location = begun.header("location").to_owned();
+    let path = &location[location.find("/repositories").unwrap()..];
+
+    let any = "<http://www.openrdf.org/schema/sesame#wildcard>";
+    let put = |action: &str| beam.request(Method::PUT, &format!("{path}?action={action}"));
+    put("DELETE")
+        .header("content-type", "application/n-triples")
+        .body(format!("<< <urn:a> <urn:p> <urn:b> >> {any} {any} .\n"))
+        .expect(200);
+    put("COMMIT").expect(200);
+    assert_eq!(star_query(&beam, "SELECT ?x { ?t :src ?x }"), "");
+    assert_eq!(star_query(&beam, "SELECT ?c { ?c :says << :a :p :b >> }"), "urn:c");
+}
+
+#[test]
 fn a_tag_joins_with_a_stored_string_in_any_case_and_order() {
     let home = Home::small();
     let beam = home.dev();
@@ -192,6 +252,15 @@ fn a_tag_joins_with_a_stored_string_in_any_case_and_order() {
         (format!("{tags} :b :keep ?t"), "colour,en-gb"),
         (format!("{{ SELECT ?o ?t {{ {tags} }} }} :b :keep ?t"), "colour,en-gb"),
         (format!("{tags} OPTIONAL {{ ?b :keep ?t }} FILTER(!BOUND(?b))"), "Farbe,de"),
+        (format!("{tags} :b :keep|:also ?t"), "colour,en-gb"),
+        (format!("{tags} ?t ^:keep :b"), "colour,en-gb"),
+        (
+            format!("{{ {tags} }} UNION {{ :z :p ?o BIND(LANG(?o) AS ?t) }} :b :keep ?t"),
+            "colour,en-gb",
+        ),
+        (format!("{tags} FILTER NOT EXISTS {{ :b :keep+ ?t }}"), "Farbe,de"),
+        (format!(":b :keep ?t MINUS {{ {tags} }}"), ""),
+        (format!(":b :keep ?t FILTER EXISTS {{ {tags} }}"), ",en-GB"),
         (format!(":b :keep ?t {{ {tags} }}"), "colour,en-GB"),
         (format!(":b :keep ?t OPTIONAL {{ {tags} }}"), "colour,en-GB"),
     ] {

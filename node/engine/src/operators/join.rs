@@ -56,7 +56,7 @@ struct Frame<'a> {
     /// The input of a step that may be given up; none unless there is a better way for a step that
     /// multiplies rows.
     watched: Option<Watched>,
-    /// The input of a step that may meet a geometry which fails the query.
+    /// The input of a step that may meet a value which fails the query.
     kept_input: Option<Batch>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,
@@ -256,7 +256,7 @@ impl Join {
                     note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
                 }
                 let next = match cx.next_listed(&mut frame.rows).await {
-                    Err(error @ QueryError::Unusable(_)) => {
+                    Err(error @ (QueryError::Unusable(_) | QueryError::Limit(_))) => {
                         *frame = self.postponed(cx, frame, &needed).ok_or(error)?;
                         continue;
                     }
@@ -306,7 +306,7 @@ impl Join {
         rows.boxed()
     }
 
-    /// Replaces a step that has met an unusable geometry by all steps that can run before it. So
+    /// Replaces a step that has met an unusable value by all steps that can run before it. So
     /// only a row that matches the whole group fails the query, in whichever order the steps were
     /// chosen. Returns none if there are no such steps, or the step has already returned rows.
     fn postponed<'a>(
@@ -528,7 +528,12 @@ impl Join {
             ));
         }
 
-        let may_fail = cx.setup.uses_geometries && step.triple().is_none() && !step.is_volatile();
+        let may_guard =
+            |i: usize| matches!(self.steps[i].action, Action::Filter(_) | Action::Subquery(_));
+        let is_guarded = || step.is_expression() && pending.iter().any(may_guard);
+        let may_fail = step.triple().is_none()
+            && !step.is_volatile()
+            && (cx.setup.uses_geometries || is_guarded());
         let kept_input = (may_fail && !pending.is_empty()).then(|| batch.clone());
 
         let mut scan = None;

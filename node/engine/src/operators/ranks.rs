@@ -14,7 +14,7 @@ use crate::rows::ids::UNBOUND;
 use crate::rows::keys::{Inserted, KeySet};
 use crate::rows::terms::borrow;
 use crate::rows::values::order_keys;
-use beam_functions::append_sort_key;
+use beam_functions::{Cell, append_sort_key, check_served};
 use futures::FutureExt;
 use std::cmp::Ordering;
 use std::sync::Mutex;
@@ -97,8 +97,8 @@ async fn read_texts(
                 // The labels of new blank nodes are given out in the order of the result.
                 _ if by == By::TermId && cx.has_new_blank(id)? => keys.push(0),
                 _ if by == By::TermId => keys.extend(cx.ids.term_id(id)?.0),
-                Some(term) => append_sort_key(term, &mut keys),
-                None => append_sort_key(terms.term(id)?.as_ref(), &mut keys),
+                Some(term) => append_served(term, &mut keys)?,
+                None => append_served(terms.term(id)?.as_ref(), &mut keys)?,
             }
             ends.push(keys.len());
         }
@@ -111,6 +111,15 @@ async fn read_texts(
         held.resize(*bytes)?;
     }
     Ok(Texts { keys, ends })
+}
+
+/// A value beyond Beam's limits would be sorted as a text, so it fails the query.
+fn append_served(term: oxrdf::TermRef<'_>, keys: &mut Vec<u8>) -> Result<()> {
+    if let Err(beam_functions::Error::TooLarge(reason)) = check_served(&Cell::Borrowed(term)) {
+        return Err(crate::QueryError::Limit(reason));
+    }
+    append_sort_key(term, keys);
+    Ok(())
 }
 
 async fn by_texts(cx: Cx<'_>, distinct: &Batch, by: By, wanted: usize) -> Result<Vec<u32>> {

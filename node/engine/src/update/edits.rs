@@ -15,12 +15,30 @@ use beam_wire::message::open::{Edit, Graphs};
 use beam_wire::settings::RESERVED;
 use beam_wire::term::TermError;
 use beam_wire::{Term, TermId};
+use oxrdf::vocab::rdf;
 
 /// Edits that wait to be planned together.
 enum Batch {
     Facts(Change, Vec<Fact>),
     /// All patterns have the same graphs.
-    Patterns(Vec<Pattern>),
+    Patterns(Links, Vec<Pattern>),
+}
+
+/// What becomes of the facts with `rdf:reifies` that a pattern matches.
+#[derive(Clone, Copy, PartialEq)]
+enum Links {
+    Deleted,
+    /// The pattern means the annotations of a quoted triple, which other facts may still mention.
+    Kept,
+}
+
+impl Links {
+    fn of(pattern: &[Option<Term>; 3]) -> Links {
+        match pattern {
+            [Some(subject), None, _] if beam_rdf::star::quoted(subject).is_some() => Links::Kept,
+            _ => Links::Deleted,
+        }
+    }
 }
 
 /// Whether the effect of an edit depends on the stored facts.
@@ -30,7 +48,7 @@ pub fn edit_reads(edit: &Edit) -> bool {
 
 impl Plan<'_> {
     pub(super) async fn edit(&mut self, edits: Vec<Edit>) -> Result<()> {
-        let mut batch = Batch::Patterns(Vec::new());
+        let mut batch = Batch::Patterns(Links::Deleted, Vec::new());
         for edit in edits {
             let next = match edit {
                 Edit::Insert(fact, graph) => {
@@ -40,7 +58,7 @@ impl Plan<'_> {
                     Batch::Facts(Change::Delete, vec![self.fact(fact, graph)?])
                 }
                 Edit::DeleteMatching { pattern, graphs } => {
-                    Batch::Patterns(vec![self.pattern(pattern, graphs)?])
+                    Batch::Patterns(Links::of(&pattern), vec![self.pattern(pattern, graphs)?])
                 }
                 _ => return Err(unknown_edit()),
             };
@@ -98,7 +116,7 @@ impl Plan<'_> {
     async fn plan_batch(&mut self, batch: Batch) -> Result<()> {
         match batch {
             Batch::Facts(change, facts) => self.change(change, facts).await,
-            Batch::Patterns(patterns) => {
+            Batch::Patterns(links, patterns) => {
                 let Some(graphs) = patterns.first().map(|pattern| pattern.graph) else {
                     return Ok(());
                 };
@@ -108,7 +126,11 @@ impl Plan<'_> {
                 if patterns.iter().any(is_clear) {
                     return self.clear(graphs).await;
                 }
-                let facts = self.find(patterns).await?;
+                let mut facts = self.find(patterns).await?;
+                if links == Links::Kept {
+                    let reifies = TermId::of(&Term::Iri(rdf::REIFIES.as_str().into()));
+                    facts.retain(|fact| fact.predicate != reifies);
+                }
                 facts.iter().try_for_each(|fact| self.check_write(only(fact.graph)))?;
                 self.change(Change::Delete, facts).await
             }
@@ -148,8 +170,9 @@ impl Batch {
             {
                 facts.extend(next);
             }
-            (Batch::Patterns(patterns), Batch::Patterns(next))
-                if patterns.len() < BATCH_MAX
+            (Batch::Patterns(own, patterns), Batch::Patterns(links, next))
+                if *own == links
+                    && patterns.len() < BATCH_MAX
                     && patterns.first().is_none_or(|first| first.graph == next[0].graph) =>
             {
                 patterns.extend(next);

@@ -7,7 +7,7 @@ use crate::Result;
 use crate::algebra::rewrite::is_transfer;
 use crate::data::overlay::Overlay;
 use crate::data::source::Source;
-use beam_sparql::algebra::{Expression, Modify, Name, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{Expression, Modify, Name, Path, Pattern, TermPattern, TriplePattern};
 use beam_sparql::{Child, has_reifier_prefix};
 use beam_wire::fact::{self, GraphPattern};
 use beam_wire::{Term, TermId};
@@ -50,6 +50,7 @@ impl Plan<'_> {
 fn hide_links(node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
     match node {
         Child::Pattern(Pattern::Service(..)) | Child::Variable(_) => {}
+        Child::Pattern(Pattern::Path(pattern)) => avoid_links(&mut pattern.path),
         Child::Pattern(pattern) => match &*pattern {
             Pattern::Triples(triples) => {
                 let conditions = triples.iter().filter_map(is_no_link).collect();
@@ -58,6 +59,18 @@ fn hide_links(node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
             _ => pattern.children_mut(&mut hide_links),
         },
         Child::Expression(expression) => expression.children_mut(&mut hide_links),
+    }
+}
+
+fn avoid_links(path: &mut Path) {
+    match path {
+        Path::Iri(_) => {}
+        Path::Except(predicates) => predicates.push(rdf::REIFIES.into()),
+        Path::Sequence(parts) | Path::Alternative(parts) => parts.iter_mut().for_each(avoid_links),
+        Path::Reverse(inner)
+        | Path::ZeroOrMore(inner)
+        | Path::OneOrMore(inner)
+        | Path::ZeroOrOne(inner) => avoid_links(inner),
     }
 }
 

@@ -56,6 +56,13 @@ pub fn too_many_digits() -> Error {
     ))
 }
 
+pub fn too_many_years() -> Error {
+    Error::TooLarge(
+        "a computed time or duration is beyond 5 trillion years: keep its operands out with a FILTER"
+            .into(),
+    )
+}
+
 fn is_unbounded(datatype: &str) -> bool {
     let is_whole = datatype == "integer" || datatype.ends_with("Integer");
     let is_time = ["date", "time", "gYear"].iter().any(|start| datatype.starts_with(start));

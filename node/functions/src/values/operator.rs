@@ -2,7 +2,8 @@
 
 use super::cell::Cell;
 use super::compare::{equal, ordered};
-use super::limits::{no_result, too_many_digits};
+use super::limits::{no_result, too_many_digits, too_many_years};
+use super::time::{Duration, Moment};
 use super::value::Value;
 use crate::budget::{Budget, Error, OrTypeError};
 use std::cmp::Ordering;
@@ -58,12 +59,27 @@ pub fn binary<'a>(
 /// Why an operator has no result for two values.
 #[cold]
 pub fn failure(operator: Operator, a: &Value, b: &Value) -> Error {
-    match (a, b) {
-        (Value::Number(_), Value::Number(b)) if operator != Operator::Divide || b.is_true() => {
-            too_many_digits()
+    use Operator as O;
+    let has_date = |moment: &Moment| matches!(moment, Moment::DateTime(_) | Moment::Date(_));
+    let has_length = |duration: &Duration| duration.datatype() != "duration";
+    let has_result = match (operator, a, b) {
+        (O::Divide, _, Value::Number(divisor)) if !divisor.is_true() => false,
+        (_, Value::Number(_), Value::Number(_)) => return too_many_digits(),
+        (O::Add | O::Subtract, Value::Moment(moment), Value::Duration(_))
+        | (O::Add, Value::Duration(_), Value::Moment(moment)) => has_date(moment),
+        (O::Subtract, Value::Moment(a), Value::Moment(b)) => {
+            has_date(a) && a.datatype() == b.datatype()
         }
-        _ => Error::Type,
-    }
+        (O::Add | O::Subtract, Value::Duration(a), Value::Duration(b)) => {
+            has_length(a) && a.datatype() == b.datatype()
+        }
+        (O::Multiply | O::Divide, Value::Duration(duration), Value::Number(number))
+        | (O::Multiply, Value::Number(number), Value::Duration(duration)) => {
+            has_length(duration) && number.to_exact().is_some()
+        }
+        _ => false,
+    };
+    if has_result { too_many_years() } else { Error::Type }
 }
 
 /// `+` before a number or a duration.

@@ -143,8 +143,18 @@ impl Geometry {
     /// The centre of mass of the parts with the highest dimension. An empty geometry has an empty
     /// centroid.
     pub fn centroid(&self, budget: &dyn Budget) -> Result<Self> {
-        self.construct(budget, |parts, _| {
-            Ok(centroid::of(parts).map_or(MultiPoint(vec![]).into(), |centre| Point(centre).into()))
+        self.construct(budget, |parts, meter| {
+            let centre = match (self.shape(), &parts.rings[..]) {
+                (Shape::Polygon(_), [shell, ..])
+                    if !simple::is_simple_ring(shell.points, meter)? =>
+                {
+                    let covered = overlay::dissolve(parts, meter)?.into_shape(Some(2));
+                    centroid::of(&Parts::of(&covered))
+                }
+                _ => None,
+            };
+            let centre = centre.or_else(|| centroid::of(parts));
+            Ok(centre.map_or(MultiPoint(vec![]).into(), |centre| Point(centre).into()))
         })
     }
 

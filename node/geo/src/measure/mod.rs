@@ -6,10 +6,9 @@
 
 pub(crate) mod plane;
 
-use crate::sphere::parts::{Part, try_each_part};
+use crate::sphere::parts::{Part, each_part, try_each_part};
 use crate::{Budget, Error, Geometry, Result};
 use geo_types::Coord;
-use std::borrow::Cow;
 
 impl Geometry {
     /// The least distance to another geometry, in metres. It is 0 if the two intersect.
@@ -46,7 +45,10 @@ impl Geometry {
         let grid = self.system().grid().zip(self.extent());
         match grid.and_then(|(grid, extent)| grid.metres_per_unit_of_area(extent)) {
             Some(metres) => finite(plane::area(&*self.covered(budget)?, budget)? * metres * metres),
-            None => self.on_sphere(budget)?.covered(budget)?.area_on_sphere(budget),
+            None => {
+                let geometry = self.on_sphere(budget)?.without_overlapping_turns(budget)?;
+                geometry.covered(budget)?.area_on_sphere(budget)
+            }
         }
     }
 
@@ -73,15 +75,26 @@ impl Geometry {
     }
 
     fn lengths(&self, budget: &dyn Budget) -> Result<Lengths> {
-        match self.metres_per_unit() {
-            Some(metres) => {
-                Lengths::of(self, budget, |path| Ok(plane::length(path, budget)? * metres))
-            }
-            None => {
-                let on_sphere = self.on_sphere(budget)?;
-                Lengths::of(on_sphere, budget, |path| crate::sphere::length(path, budget))
-            }
+        if let Some(metres) = self.metres_per_unit() {
+            let length = |path: &[Coord]| Ok(plane::length(path, budget)? * metres);
+            let rings = self.has_polygon().then(|| ring_lengths(&*self.covered(budget)?, length));
+            return Ok(Lengths { lines: line_lengths(self, length)?, rings: rings.transpose()? });
         }
+
+        let geometry = self.on_sphere(budget)?;
+        let length = |path: &[Coord]| crate::sphere::length(path, budget);
+        let rings = self.has_polygon().then(|| {
+            let covered = geometry.without_overlapping_turns(budget)?.covered(budget)?;
+            let seam = covered.seam().iter().map(|edge| length(edge)).sum::<Result<f64>>()?;
+            Ok((ring_lengths(&covered, length)? - 2.0 * seam).max(0.0))
+        });
+        Ok(Lengths { lines: line_lengths(geometry, length)?, rings: rings.transpose()? })
+    }
+
+    fn has_polygon(&self) -> bool {
+        let mut is_found = false;
+        each_part(self.shape(), |part| is_found |= matches!(part, Part::Polygon(_)));
+        is_found
     }
 
     /// Whether the geometry is in longitudes, and in latitudes from -90 to 90, as it is.
@@ -118,40 +131,26 @@ impl Geometry {
 /// The lengths of the parts of a geometry, in metres.
 struct Lengths {
     lines: f64,
-    /// The length of the rings; none if the geometry has no polygon.
+    /// The length of the border of what the polygons cover; none if there is no polygon.
     rings: Option<f64>,
 }
 
-impl Lengths {
-    /// Several polygons have the rings of their union.
-    fn of(
-        geometry: &Geometry,
-        budget: &dyn Budget,
-        length: impl Fn(&[Coord]) -> Result<f64>,
-    ) -> Result<Lengths> {
-        let (mut lines, mut polygons) = (0.0, 0);
-        try_each_part::<Error>(geometry.shape(), &mut |part| {
-            match part {
-                Part::Path(path) => lines += length(path)?,
-                Part::Polygon(_) => polygons += 1,
-            }
-            Ok(())
-        })?;
-        let covered = match polygons {
-            0 => return Ok(Lengths { lines, rings: None }),
-            1 => Cow::Borrowed(geometry),
-            _ => geometry.covered(budget)?,
-        };
+fn line_lengths(geometry: &Geometry, length: impl Fn(&[Coord]) -> Result<f64>) -> Result<f64> {
+    let mut sum = 0.0;
+    try_each_part(geometry.shape(), &mut |part| match part {
+        Part::Path(path) => length(path).map(|own| sum += own),
+        Part::Polygon(_) => Ok(()),
+    })?;
+    Ok(sum)
+}
 
-        let mut rings = 0.0;
-        try_each_part(covered.shape(), &mut |part| match part {
-            Part::Polygon(_) => {
-                part.paths().try_for_each(|ring| length(ring).map(|own| rings += own))
-            }
-            Part::Path(_) => Ok(()),
-        })?;
-        Ok(Lengths { lines, rings: Some(rings) })
-    }
+fn ring_lengths(geometry: &Geometry, length: impl Fn(&[Coord]) -> Result<f64>) -> Result<f64> {
+    let mut sum = 0.0;
+    try_each_part(geometry.shape(), &mut |part| match part {
+        Part::Polygon(_) => part.paths().try_for_each(|ring| length(ring).map(|own| sum += own)),
+        Part::Path(_) => Ok(()),
+    })?;
+    Ok(sum)
 }
 
 fn finite(measure: f64) -> Result<f64> {

@@ -45,6 +45,42 @@ impl Geometry {
         Ok(self.degrees.get_or_init(|| Box::new(whole)))
     }
 
+    /// The same places in at most one turn, so that what overlaps on the earth does so in the
+    /// plane.
+    pub(crate) fn without_overlapping_turns(&self, budget: &dyn Budget) -> Result<&Geometry> {
+        match self.extent() {
+            Some(extent) if extent.width() > 360.0 => self.within_one_turn(budget),
+            _ => Ok(self),
+        }
+    }
+
+    /// The stretches of a meridian along which valid polygons meet themselves after a whole turn.
+    pub(crate) fn seam(&self) -> Vec<[Coord; 2]> {
+        let Some(extent) = self.extent().filter(|extent| extent.width() == 360.0) else {
+            return Vec::new();
+        };
+        let sides = [extent.min().x, extent.max().x];
+        let mut ends = Vec::new();
+        each_part(self.shape(), |part| {
+            for edge in part.paths().flat_map(|ring| ring.windows(2)) {
+                let (from, to) = (edge[0], edge[1]);
+                if from.x == to.x && sides.contains(&from.x) {
+                    ends.extend([(from.y.min(to.y), 1), (from.y.max(to.y), -1)]);
+                }
+            }
+        });
+        ends.sort_by(|a, b| a.0.total_cmp(&b.0));
+
+        let (mut open, mut seam) = (0, Vec::new());
+        for pair in ends.windows(2) {
+            open += pair[0].1;
+            if open == 2 {
+                seam.push([pair[0].0, pair[1].0].map(|y| Coord { x: sides[0], y }));
+            }
+        }
+        seam
+    }
+
     /// Refuses a geometry whose longitudes span too many turns.
     #[inline]
     pub(crate) fn check_turns(&self) -> Result<()> {

@@ -87,8 +87,11 @@ impl Grid {
     /// The same for areas, which some projections keep everywhere.
     pub fn metres_per_unit_of_area(&self, extent: Rect) -> Option<f64> {
         let projection = self.projection();
-        (projection.keeps_areas().then_some(projection.metres_per_unit))
-            .or(self.metres_per_unit(extent, 0.0))
+        let is_on_earth =
+            || extent.to_lines().iter().all(|side| self.unproject(side.start).is_some());
+        self.metres_per_unit(extent, 0.0).or_else(|| {
+            (projection.keeps_areas() && is_on_earth()).then_some(projection.metres_per_unit)
+        })
     }
 
     pub fn has_degrees(&self) -> bool {

@@ -113,7 +113,7 @@ fn projections_have_the_same_bits_on_every_platform() {
         include_str!("../system/projection/method.rs"),
         include_str!("../system/projection/surfaces.rs"),
     ];
-    for name in "sin cos tan asin acos atan exp ln log pow hypot mul_add".split(' ') {
+    for name in "sin cos tan asin acos atan exp( exp_ ln log pow hypot mul_add".split(' ') {
         assert!(sources.iter().all(|source| !source.contains(&format!(".{name}"))), "{name}");
     }
 }
@@ -147,11 +147,29 @@ fn measures_are_those_of_what_polygons_cover() {
         ("MULTIPOLYGON(((0 0,4 0,4 4,0 4,0 0)),((1 1,2 1,2 2,1 2,1 1)))".into(), 16.0, 16.0),
         ("MULTIPOLYGON(((0 0,2 0,2 2,0 2,0 0)),((1 0,3 0,3 2,1 2,1 0)))".into(), 6.0, 10.0),
         ("POLYGON((0 0,4 3,4 0,0 3,0 0))".into(), 6.0, 16.0),
+        ("POLYGON((0 0,1 0,1 1,0 1,0 0,1 0,1 1,0 1,0 0))".into(), 1.0, 4.0),
     ] {
         let geometry = in_epsg(28992, &text);
         assert_eq!(geometry.area(&Unlimited), Ok(area), "{text}");
         assert_eq!(geometry.perimeter(&Unlimited), Ok(perimeter), "{text}");
     }
+}
+
+#[test]
+fn measures_are_those_of_the_place_however_it_is_written() {
+    let measures = |text: &str| {
+        let geometry = read(text).unwrap();
+        [geometry.area(&Unlimited), geometry.perimeter(&Unlimited)].map(|own| own.unwrap().round())
+    };
+    let [east, west] = [200, -160].map(|x| format!("(({x} 0,{0} 0,{0} 1,{x} 1,{x} 0))", x + 1));
+    assert_eq!(measures(&format!("MULTIPOLYGON({east},{west})")), measures("BOX(0 0,1 1)"));
+    assert_eq!(measures("BOX(179.5 0,-179.5 1)"), measures("BOX(0 0,1 1)"));
+
+    let bow_tie = read("POLYGON((0 0,3 3,3 0,0 1,0 0))").unwrap();
+    let centre = bow_tie.centroid(&Unlimited).unwrap().extent().unwrap().min();
+    assert!((centre.x - 2.05).abs() < 0.01 && (centre.y - 1.18).abs() < 0.01, "{centre:?}");
+    let beyond_the_earth = in_epsg(3035, "POLYGON((0 0,9e7 0,9e7 9e7,0 0))");
+    assert!(matches!(beyond_the_earth.area(&Unlimited), Err(crate::Error::Unsupported(_))));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::model::{Shape, Shapes, Test};
 use crate::parse::{self, PATH_OPERATORS};
 use beam_wire::Term;
 use beam_wire::shacl::SH;
-use oxrdf::vocab::{rdf, xsd};
+use oxrdf::vocab::{rdf, rdfs, xsd};
 use std::collections::BTreeMap;
 
 /// The classes of SHACL that say what a node is, and need no code.
@@ -28,13 +28,13 @@ const COMPANIONS: [(&str, &[&str]); 6] = [
     ("qualifiedMaxCount", &["qualifiedValueShape"]),
     ("qualifiedValueShapesDisjoint", &["qualifiedValueShape"]),
 ];
-const MISSPELT_SH: &str = "https://www.w3.org/ns/shacl#";
-/// The extensions of other validators, and a frequent misspelling of SHACL's namespace.
-const FOREIGN: [&str; 4] = [
+const MISSPELT_SH: [&str; 3] =
+    ["https://www.w3.org/ns/shacl#", "http://www.w3.org/ns/shacl/", "https://www.w3.org/ns/shacl/"];
+/// The extensions of other validators.
+const FOREIGN: [&str; 3] = [
     "http://datashapes.org/dash#",
     "http://rdf4j.org/shacl-extensions#",
     "http://topbraid.org/tosh#",
-    MISSPELT_SH,
 ];
 /// The local names of terms that never make a validator refuse data: those of SHACL 1.0 and 1.2,
 /// and DASH's hints for forms.
@@ -44,7 +44,9 @@ const HARMLESS: &str = "message severity flags ignoredProperties rule prefixes v
                         generateClass hidden localConstraint propertyRole readOnly viewer \
                         suggestionGenerator imports";
 const IMPORTS: &str = "http://www.w3.org/2002/07/owl#imports";
+const OWL_CLASS: &str = "http://www.w3.org/2002/07/owl#Class";
 const UNKNOWN: &str = "it is no term of SHACL Core or SHACL-SPARQL 1.0";
+const UNDEFINED: &str = "it names a shape that is not defined, so correct the name, or add it";
 const LACKS_PARAMETER: &str = "the shape lacks another parameter of its constraint component";
 const NOT_INHERITED: &str =
     "the results of sh:property take it from the property shape, so write it there";
@@ -99,20 +101,28 @@ pub fn loses_a_check(
     node: &Term,
     (term, reason): &(&str, String),
 ) -> bool {
-    let name = term.rsplit('#').next().unwrap_or_default();
+    let name = term.rsplit(['#', '/']).next().unwrap_or_default();
+    let is_class = graph.objects(node, term).next().is_none();
+    let is_misspelt_class = CLASSES.split(' ').any(|known| known.eq_ignore_ascii_case(name))
+        || graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS]);
     let is_harmless = HARMLESS.split(' ').any(|own| own == name)
-        || graph.objects(node, term).next().is_none()
+        || (is_class && !is_misspelt_class)
         || places.has(node, NodeRole::Inert)
         || graph.is_on(node, "deactivated");
-    // The W3C's tests demand that a component without all of its parameters is ignored, and that
-    // only `true` turns a constraint on, and not its other spelling.
-    let is_incomplete =
-        reason == LACKS_PARAMETER || matches!(name, "qualifiedMinCount" | "qualifiedMaxCount");
-    let is_boolean = |value: &Term| matches!(value, Term::Literal { datatype, .. } if datatype == xsd::BOOLEAN.as_str());
-    let is_off = SWITCHES.contains(&name) && graph.objects(node, term).all(is_boolean);
+    // The W3C's tests demand that a component without all of its parameters is ignored, also a
+    // lone count in a node shape, and that only `true` turns sh:uniqueLang on, and not `1`.
+    let has_path = graph.all(node, "path").next().is_some();
+    let is_lone_count = matches!(name, "qualifiedMinCount" | "qualifiedMaxCount") && !has_path;
+    let is_incomplete = reason == LACKS_PARAMETER || is_lone_count;
+    let turns_off = |value: &Term| match value {
+        Term::Literal { lexical, .. } if name == "closed" && lexical == "1" => false,
+        Term::Literal { datatype, .. } => datatype == xsd::BOOLEAN.as_str(),
+        _ => false,
+    };
+    let is_off = SWITCHES.contains(&name) && graph.objects(node, term).all(turns_off);
 
     let is_shape_term = |predicate: &String| {
-        let name = predicate.strip_prefix(SH).or(predicate.strip_prefix(MISSPELT_SH));
+        let name = [SH].iter().chain(&MISSPELT_SH).find_map(|start| predicate.strip_prefix(start));
         let meant = name.and_then(|name| known_terms().find(|own| own.eq_ignore_ascii_case(name)));
         meant.is_some_and(is_of_shapes)
     };
@@ -134,7 +144,7 @@ impl<'g> Search<'g> {
             _ if predicate == IMPORTS => {
                 Some("other files are not fetched, so load them with this one".into())
             }
-            _ if FOREIGN.iter().any(|namespace| predicate.starts_with(namespace)) => Some(
+            _ if FOREIGN.iter().chain(&MISSPELT_SH).any(|start| predicate.starts_with(start)) => Some(
                 "it is no term of SHACL, and no constraint component of these shapes defines it"
                     .into(),
             ),
@@ -197,7 +207,16 @@ impl<'g> Search<'g> {
     /// Why a value of a term has no effect.
     fn why_not_value(&self, node: &Term, name: &str) -> Option<&'static str> {
         let graph = self.graph;
+        let is_undefined =
+            |shape: &Term| matches!(shape, Term::Iri(_)) && !graph.0.contains_key(shape);
         graph.all(node, name).find_map(|value| match name {
+            "node" | "qualifiedValueShape" if graph.list(value).is_some() => {
+                Some("a list is no shape, so write it after sh:and or sh:or")
+            }
+            "node" | "qualifiedValueShape" if is_undefined(value) => Some(UNDEFINED),
+            "and" | "or" if graph.list(value).into_iter().flatten().any(is_undefined) => {
+                Some(UNDEFINED)
+            }
             "closed" if *value == sh("ByTypes") => {
                 Some("sh:ByTypes is not supported, so the shape stays open")
             }

@@ -26,6 +26,13 @@ fn skip_each_obstacle() {
         (":S sh:property [ sh:path :seats ; sh:singleLine true ]", "sh:singleLine has no effect"),
         (":T sh:targetclass :Car ; sh:class :None", "write sh:targetClass"),
         (":T <https://www.w3.org/ns/shacl#targetClass> :Car", "is no term of SHACL"),
+        (":Car a sh:Nodeshape ; sh:class :None", "write sh:NodeShape"),
+        (":S sh:closed '1'^^<http://www.w3.org/2001/XMLSchema#boolean>", "without quotes"),
+        (":S sh:node ([ sh:class :None ])", "a list is no shape"),
+        (":S sh:node :Adress", "not defined"),
+        (":S sh:or (:Adress [ sh:class :None ])", "not defined"),
+        (":S sh:property [ sh:path :owner ; sh:qualifiedMinCount 1 ]", "sh:qualifiedValueShape"),
+        (":S <http://www.w3.org/ns/shacl/class> :None", "is no term of SHACL"),
         (":S sh:js []", "sh:js is not supported"),
         (":S sh:not :S", "refers to itself"),
         (

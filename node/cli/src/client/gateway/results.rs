@@ -138,8 +138,8 @@ fn broken(why: &anyhow::Error) -> Part {
 fn incomplete(last: Option<Part>) -> anyhow::Error {
     let why =
         if let Some(Part::Broken(why)) = last { why } else { "it has no valid form".to_owned() };
-    let advice = "The query may have reached its limit of time or memory: the log of the gateway \
-                  has the cause";
+    let advice = "The query may have reached its limit of time or memory, or met a value that it \
+                  cannot use: the log of the gateway has the cause";
     Failure::broken_off(format!("the result is incomplete: {why}. {advice}")).into()
 }
 

@@ -178,19 +178,33 @@ impl Labels<'_> {
 
             for text in &wanted {
                 let binder = |element: &Element| element_binds(element, &text.target);
+                let is_joined =
+                    |element: &Element| matches!(element, Element::Join(_)) && binder(element);
+                let is_explicit = !names.contains(&text.target);
+                let needs_text = |(at, element): (usize, &Element)| match element {
+                    Element::Minus(inner) => {
+                        is_explicit && at >= first && binds(inner, &text.target)
+                    }
+                    _ => reads(element, &text.target),
+                };
                 let position = match elements.iter().position(binder) {
-                    Some(_) if names.contains(&text.target) => {
+                    Some(_) if !is_explicit => {
                         self.fill_gaps(elements, text, &languages)?;
                         continue;
                     }
                     Some(later)
-                        if later >= first && matches!(elements[later], Element::Join(_)) =>
+                        if later >= first
+                            && is_joined(&elements[later])
+                            && text.has_subject_in(&elements[..later]) =>
                     {
                         later
                     }
+                    _ if elements.iter().any(is_joined) => {
+                        self.compare(elements, text, &languages)?;
+                        continue;
+                    }
                     _ if bound.contains(&text.target) => continue,
-                    _ => (elements.iter().position(|element| reads(element, &text.target)))
-                        .unwrap_or(elements.len()),
+                    _ => elements.iter().enumerate().position(needs_text).unwrap_or(elements.len()),
                 };
                 elements.splice(position..position, self.look_up(text, &languages)?);
             }
@@ -218,6 +232,25 @@ impl Labels<'_> {
             .extend(self.look_up(&Wanted { target: found.clone(), ..text.clone() }, languages)?);
         let either = Expression::call("COALESCE", [own, found].map(Expression::Variable).into());
         elements.push(Element::Bind(text.target.clone(), either));
+        Ok(())
+    }
+
+    /// Keeps the rows in which the elements give a variable the text that the service has for it.
+    fn compare(
+        &mut self,
+        elements: &mut Vec<Element>,
+        text: &Wanted,
+        languages: &[String],
+    ) -> Result<()> {
+        let found = Variable::new_unchecked(format!("_:label {} found", self.made));
+        elements
+            .extend(self.look_up(&Wanted { target: found.clone(), ..text.clone() }, languages)?);
+        let both = [text.target.clone(), found].map(Expression::Variable);
+        let is_same = Expression::call("sameTerm", both.into());
+        let is_compatible =
+            Expression::call("COALESCE", vec![is_same, Expression::Literal(true.into())]);
+        *elements =
+            vec![Element::Join(Pattern::Sequence(take(elements)).filtered(vec![is_compatible]))];
         Ok(())
     }
 
@@ -349,6 +382,11 @@ impl Request {
 }
 
 impl Wanted {
+    fn has_subject_in(&self, elements: &[Element]) -> bool {
+        let Expression::Variable(subject) = &self.subject else { return true };
+        elements.iter().any(|element| element_binds(element, subject))
+    }
+
     fn by_name(target: &Variable) -> Option<Wanted> {
         let stem = |(ending, predicate): &(&str, _)| {
             Some((target.as_str().strip_suffix(ending)?, *predicate))

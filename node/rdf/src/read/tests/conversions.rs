@@ -63,6 +63,7 @@ fn xml_does_not_vanish_into_a_string() {
         read("<e:p r:parseType='collection'><e:T r:about='e:a'/></e:p>").contains("is unknown")
     );
     assert!(read("<e:p r:parseType='Literal' r:datatype='e:int'>12</e:p>").contains("datatype"));
+    assert!(read("<e:p r:datatype='e:int'><e:T r:about='e:a'/></e:p>").contains("and no node"));
 }
 
 #[test]

@@ -517,6 +517,10 @@ impl Content {
                      rdf:parseType=\"Literal\""
                     .into())
             }
+            Content::Text { datatype: Some(_), .. } => {
+                Err("a property with rdf:datatype has a text, and no node: remove one of them"
+                    .into())
+            }
             Content::Node(_) => {
                 Err("this property has its value already: repeat it for each further one".into())
             }
