@@ -227,7 +227,7 @@ fn a_wildcard_in_a_transaction_deletes_annotations_and_keeps_the_quoted_triple()
     let home = Home::small();
     let beam = home.dev();
     star_update(&beam, "INSERT DATA { << :a :p :b >> :src 1 . :c :says << :a :p :b >> }");
-    let begun = beam.post("/repositories/default/transactions", "text/plain", "").expect(201);
+    let begun = beam.request(Method::POST, "/repositories/default/transactions").expect(201);
     let location = begun.header("location").to_owned();
     let path = &location[location.find("/repositories").unwrap()..];
 

@@ -132,7 +132,7 @@ impl<'a> Compiler<'a> {
             _ => term.ground().map_or("<<( … )>>".into(), |constant| constant.to_string()),
         };
         let label = self.label(&format_args!("inferred {}", Spaced(terms.iter().map(name))));
-        Ok(AnyOf { label, vars, subject: None, branches })
+        Ok(AnyOf { label, vars, subject: None, branches, may_fail: false })
     }
 
     fn add_any(&mut self, block: &mut Block, any: AnyOf) -> Result<()> {

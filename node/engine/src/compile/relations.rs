@@ -111,6 +111,7 @@ impl Compiler<'_> {
                 vars: vars.clone(),
                 subject: None,
                 branches,
+                may_fail: true,
             })),
             vars,
         );

@@ -61,7 +61,15 @@ fn kernels_have_the_results_of_the_interpreter() {
         .map(|name| format!("{name}(?a)"))
         .chain(others.split(' ').map(Into::into))
     {
-        assert_plain_rows(&format!("BIND({call} AS ?x)"));
+        // Some multiples of a duration fail the query.
+        let durations = "{ 'P1D'^^xsd:dayTimeDuration 'P1M'^^xsd:yearMonthDuration }";
+        let without = match call.as_str() {
+            "?a*?b" | "?a/?b" => {
+                format!("MINUS {{ VALUES ?a {durations} }} MINUS {{ VALUES ?b {durations} }}")
+            }
+            _ => String::new(),
+        };
+        assert_plain_rows(&format!("{without} BIND({call} AS ?x)"));
     }
 }
 

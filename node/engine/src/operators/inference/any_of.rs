@@ -21,6 +21,9 @@ pub struct AnyOf {
     /// A range or an inverse property may give it a literal, which is the subject of no fact.
     pub subject: Option<Var>,
     pub branches: Vec<Join>,
+    /// A branch may meet an unusable geometry. The join can postpone the step only if that has
+    /// returned no row, so the rows wait for the last branch, unless the query has a LIMIT.
+    pub may_fail: bool,
 }
 
 impl RowProvider for AnyOf {
@@ -62,6 +65,8 @@ impl RowProvider for AnyOf {
             let mut held = cx.resources.memory.hold("its inferred facts");
             let mut missing = if is_test { keys.len } else { usize::MAX };
             let mut found = 0;
+            let waits = self.may_fail && !cx.setup.has_limit;
+            let mut waiting = Vec::new();
             for branch in &self.branches {
                 let mut rows = branch.run(cx, keys.clone(), &vars.with(WEIGHT));
                 while missing > 0
@@ -76,7 +81,11 @@ impl RowProvider for AnyOf {
                             term.is_iri() || term.is_blank()
                         })?;
                     }
-                    out.emit(new).await;
+                    if waits {
+                        waiting.push((cx.hold_batch(&new)?, new));
+                    } else {
+                        out.emit(new).await;
+                    }
                 }
                 if missing == 0 {
                     break;
@@ -85,6 +94,9 @@ impl RowProvider for AnyOf {
                     let numbers = seen.find(&keys);
                     keys = keys.filter(|row| numbers[row] as usize >= found);
                 }
+            }
+            for (_held, batch) in waiting {
+                out.emit(batch).await;
             }
             Ok(())
         }))

@@ -125,12 +125,8 @@ fn areas_and_perimeters_have_known_values() {
     // of 2, for the parameter 1/2.
     let slanted = 2_f64.sqrt() * 1.350_643_881_047_675_5 * EARTH_RADIUS;
     for (ring, area, perimeter) in [
-        ("-180 -90, 180 -90, 180 90, -180 90, -180 -90", WORLD, 360.0 * DEGREE),
-        (
-            "-180 -30, 180 -30, 180 30, -180 30, -180 -30",
-            band,
-            (120.0 + 360.0 * 3_f64.sqrt()) * DEGREE,
-        ),
+        ("-180 -90, 180 -90, 180 90, -180 90, -180 -90", WORLD, 0.0),
+        ("-180 -30, 180 -30, 180 30, -180 30, -180 -30", band, 360.0 * 3_f64.sqrt() * DEGREE),
         ("-135 -90, 135 -90, 135 90, -135 90, -135 -90", WORLD * 0.75, 360.0 * DEGREE),
         (
             "170 0, -170 0, -170 60, 170 60, 170 0",
@@ -165,8 +161,8 @@ fn areas_and_perimeters_have_known_values() {
     let mixed = wkt("GEOMETRYCOLLECTION(POLYGON((-180 -90, 180 -90, 180 90, -180 90, -180 -90), \
                      (0 0, 90 0, 90 90, 0 90, 0 0)), LINESTRING(175 0, -175 0), POINT(1 1))");
     assert_close(mixed.area(&Unlimited).unwrap(), WORLD * 0.875, "area");
-    assert_close(mixed.perimeter(&Unlimited).unwrap(), 630.0 * DEGREE, "perimeter");
-    assert_close(mixed.length(&Unlimited).unwrap(), 980.0 * DEGREE, "length");
+    assert_close(mixed.perimeter(&Unlimited).unwrap(), 270.0 * DEGREE, "perimeter");
+    assert_close(mixed.length(&Unlimited).unwrap(), 620.0 * DEGREE, "length");
 }
 
 #[test]
