@@ -9,7 +9,8 @@ use beam_client::Client;
 use beam_server::local::ports::free_address;
 use beam_testbed::{Processes, TopologyBuilder, eventually, name};
 use beam_wire::env::Env;
-use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, QueryReply};
+use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiStatus, QueryReply};
+use beam_wire::message::request::{ApiEvaluate, QueryBody};
 use beam_wire::message::view::ViewState;
 use beam_wire::quic::{CallOptions, Lane, Peers, Target};
 use beam_wire::topology::{Query, Topology};
@@ -184,7 +185,11 @@ impl Cluster {
     pub async fn query(&self, api: &Name) -> Result<(), CallError> {
         let subject = self.env.random_below(SUBJECTS);
         let sparql = format!("SELECT ?o {{ <urn:s:{subject}> <urn:p> ?o }}");
-        let request = ApiQuery { sparql, base_iri: None, position: Position::Recent };
+        let request = ApiEvaluate {
+            body: QueryBody::Sparql(sparql),
+            position: Position::Recent,
+            options: Default::default(),
+        };
         let target =
             self.target(api).map_err(|e| CallError::never(Code::Invalid, e.to_string()))?;
         let peer = self.peers.peer(&target, Lane::Calls).await?;

@@ -76,8 +76,8 @@ pub use beam_client_core::{
     ConfigError, Copied, CopyOptions, Database, DatabaseList, Difference, Done, ErrorKind,
     FACTS_PER_TRANSACTION, FactsElsewhere, FeedOptions, IndexKind, IndexList, IndexStatus,
     LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, NodeQueries, NotUndone,
-    Notice, OpenTransaction, QueryResult, Row, Session, Settings, Statement, Summary, Transaction,
-    TransactionOutcome, UpdateReport, Watch, batches, config, is_serving,
+    Notice, OpenTransaction, QueryResult, RequestOptions, Row, Session, Settings, Statement,
+    Summary, Transaction, TransactionOutcome, UpdateReport, Watch, batches, config, is_serving,
 };
 
 pub use beam_wire::command::{Builder, TooLarge, Writer};
@@ -95,7 +95,6 @@ pub use beam_wire::message::history::{
 };
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::open::{Edit, Graphs, TransactionKey, TransactionKeyError};
-pub use beam_wire::message::options::RequestOptions;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::message::search::{IndexProgress, Indexes};

@@ -17,7 +17,6 @@ pub mod message;
 pub mod mutant;
 pub mod probe;
 pub mod quic;
-pub mod released;
 pub mod resilience;
 pub mod text;
 pub mod topology;

@@ -38,17 +38,9 @@ impl From<TextTooLong> for CallError {
 pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
     use Kind::*;
     match kind {
-        Some(
-            ApiQuery | ApiQueryScoped | ApiRead | ApiExplain | ApiUpdate | ApiUpdateCounted
-            | ApiUpdateScoped | ApiQueryWith | ApiExplainWith | ApiUpdateWith | ApiModify,
-        ) => codec::take_borrowed::<&[u8]>(request).map_or(0, |(text, _)| text.len()),
+        Some(ApiModify) => codec::take_borrowed::<&[u8]>(request).map_or(0, |(text, _)| text.len()),
         Some(ApiEvaluate | ApiPlan) => match codec::take_borrowed::<LongBody<'_>>(request) {
-            Ok((
-                LongBody::Sparql(text)
-                | LongBody::Validate(text)
-                | LongBody::ValidateTemplate(text),
-                _,
-            )) => text.len(),
+            Ok((LongBody::Sparql(text) | LongBody::Validate(text), _)) => text.len(),
             Err(_) => 0,
         },
         Some(ApiStep) => match codec::take_borrowed::<(Opened, Option<&[u8]>)>(request) {
@@ -64,18 +56,13 @@ pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
 enum LongBody<'a> {
     Sparql(&'a [u8]),
     Validate(&'a [u8]),
-    ValidateTemplate(&'a [u8]),
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::message::Call;
-    use crate::message::api::{ApiQuery, ApiRead, ApiUpdate, ApiUpdateCounted};
-    use crate::message::options::{ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
-    use crate::message::query::ApiExplain;
     use crate::message::request::{ApiEvaluate, ApiModify, QueryBody, Validation};
-    use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
     use crate::{LogIndex, Position, TransactionId};
 
     fn found<C: Call>(request: C) -> usize {
@@ -85,48 +72,15 @@ mod tests {
     #[test]
     fn the_text_is_found_in_every_request_that_has_one() {
         let (sparql, position) = (|| " ".repeat(300), Position::Latest);
-        let query = || ApiQuery { sparql: sparql(), base_iri: Some("x:base".into()), position };
         let id = TransactionId { born: LogIndex(1), random: 2 };
-        let update = || ApiUpdate { sparql: sparql(), base_iri: None, id, at_least: None };
-        let (scope, options) = (Scope::default, RequestOptions::default);
-        let with = || ApiQueryWith {
-            query: query(),
-            scope: scope(),
-            options: options(),
-            in_transaction: false,
-        };
-        let all = [
-            found(with()),
-            found(ApiExplainWith { query: with(), analyze: true }),
-            found(ApiUpdateWith {
-                update: update(),
-                counted: true,
-                scope: scope(),
-                options: options(),
-                condition: None,
-            }),
-            found(query()),
-            found(ApiQueryScoped { query: query(), scope: Scope::default() }),
-            found(ApiRead { sparql: sparql(), base_iri: None, position }),
-            found(ApiExplain { query: query(), analyze: true }),
-            found(update()),
-            found(ApiUpdateCounted { update: update() }),
-            found(ApiUpdateScoped { update: update(), counted: true, scope: Scope::default() }),
-        ];
-        assert_eq!(all, [300; 10]);
         assert_eq!(found(ApiModify { sparql: sparql(), id, options: Default::default() }), 300);
         let validation = QueryBody::Validate(Validation { shapes: sparql().into(), graph: None });
-        for body in [
-            QueryBody::Sparql(sparql()),
-            validation,
-            QueryBody::ValidateTemplate(sparql()),
-            QueryBody::CheckAxioms,
-        ] {
+        for body in [QueryBody::Sparql(sparql()), validation, QueryBody::CheckAxioms] {
             assert_eq!(
                 body.content().len(),
                 found(ApiEvaluate { body, position, options: Default::default() })
             );
         }
-        assert_eq!(text_bytes(Some(Kind::ApiTransact), &codec::encode(&query())), 0);
+        assert_eq!(text_bytes(Some(Kind::ApiTransact), &codec::encode(&sparql())), 0);
     }
 }

@@ -3,7 +3,7 @@
 mod common;
 
 use beam_wire::env::sim::{Link, SimWorld};
-use beam_wire::message::log::{LogAppend, LogTail, Proposal, Proposals};
+use beam_wire::message::log::{LogTail, Proposal, Proposals};
 use beam_wire::quic::CallOptions;
 use common::{Cluster, Node, version};
 use std::time::Duration;
@@ -62,10 +62,7 @@ fn random_loss_does_not_limit_the_rate() {
     let rate = SimWorld::run(2, |world| async move {
         let (log, api) = far_apart(&world, 0.005);
         let peer = api.dial(&log).await.unwrap();
-        let call = peer
-            .call(&LogAppend { epoch: None, forwarded: false }, CallOptions::default())
-            .await
-            .unwrap();
+        let call = peer.call(&common::Append, CallOptions::default()).await.unwrap();
         let (mut items, mut replies) = call.split();
         let began = api.env.now();
         let sending = async {

@@ -7,9 +7,10 @@ use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;
 use beam_wire::ids::LogIndex;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiQuery, ApiStatus};
+use beam_wire::message::api::ApiStatus;
 use beam_wire::message::hello::{Greeting, Hello};
-use beam_wire::message::log::{LogAppend, LogInfo, LogRead, LogTail, Proposal, Proposals};
+use beam_wire::message::log::{LogInfo, LogTail, Proposal, Proposals};
+use beam_wire::message::request::{ApiEvaluate, QueryBody};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
 use beam_wire::quic::{CallOptions, FRAME_BYTES_MAX, Lane, OwnNode, Target, TraceContext};
 use beam_wire::text::TEXT_BYTES_MAX;
@@ -44,10 +45,6 @@ fn tail() -> LogTail {
 fn proposals(count: usize, bytes: usize) -> Proposals {
     let proposal = Proposal { origin: None, body: vec![7; bytes].into() };
     Proposals { proposals: vec![proposal; count] }
-}
-
-fn open_append() -> LogAppend {
-    LogAppend { epoch: None, forwarded: false }
 }
 
 #[tokio::test]
@@ -87,7 +84,7 @@ async fn calls_work_in_a_runtime_of_many_threads() {
 async fn items_and_replies_stream() {
     let (log, api) = pair();
     let peer = api.dial(&log).await.unwrap();
-    let call = peer.call(&open_append(), CallOptions::default()).await.unwrap();
+    let call = peer.call(&common::Append, CallOptions::default()).await.unwrap();
     let (mut items, mut replies) = call.split();
     // Large enough to fill the windows, so that both directions must make progress concurrently.
     let send = async {
@@ -113,10 +110,8 @@ async fn cancelling_stops_the_handler() {
     let peer = api.dial(&log).await.unwrap();
     // One handler waits without end, and one writes without end.
     let hangs = peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
-    let mut follows = peer
-        .call(&LogRead { epoch: None, from: LogIndex(5), follow: true }, CallOptions::default())
-        .await
-        .unwrap();
+    let mut follows =
+        peer.call(&common::Read { from: LogIndex(5) }, CallOptions::default()).await.unwrap();
     assert_eq!(follows.next().await.unwrap().unwrap().first, LogIndex(5));
     assert_eq!(follows.next().await.unwrap().unwrap().first, LogIndex(6));
     log.until(|| log.seen.running.load(Ordering::SeqCst) == 2).await;
@@ -287,7 +282,7 @@ async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
     let (peer, running) =
         (api.dial(&api).await.unwrap(), || api.seen.running.load(Ordering::SeqCst));
 
-    let mut call = api.peers.call(&peer, &open_append(), api.soon()).await.unwrap();
+    let mut call = api.peers.call(&peer, &common::Append, api.soon()).await.unwrap();
     for index in (1..=20).map(LogIndex) {
         call.send(&proposals(1, 100_000)).await.unwrap();
         assert_eq!(call.next().await.unwrap().unwrap().indexes, [index]);
@@ -297,11 +292,8 @@ async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
 
     // One handler waits without end, and one writes without end.
     let hangs = api.peers.call(&peer, &ViewStatus { watch: true }, api.soon()).await.unwrap();
-    let follows = api
-        .peers
-        .call(&peer, &LogRead { epoch: None, from: LogIndex(5), follow: true }, api.soon())
-        .await
-        .unwrap();
+    let follows =
+        api.peers.call(&peer, &common::Read { from: LogIndex(5) }, api.soon()).await.unwrap();
     api.until(|| running() == 2).await;
     drop((hangs, follows));
     api.env
@@ -327,7 +319,7 @@ async fn only_the_node_of_the_same_process_is_called_in_memory_and_only_while_it
 
         let peer = api.dial(&log).await.unwrap();
         log.until(|| !log.peers.connections().is_empty()).await;
-        let mut call = peer.call(&open_append(), CallOptions::default()).await.unwrap();
+        let mut call = peer.call(&common::Append, CallOptions::default()).await.unwrap();
         call.send(&proposals(5, 200_000)).await.unwrap();
         assert_eq!(call.next().await.unwrap().unwrap().indexes.len(), 5);
         assert_eq!(peer.packets_acknowledged() < 100, shares_process);
@@ -546,7 +538,7 @@ async fn malformed_calls_get_an_error_and_the_connection_stays_open() {
     assert_eq!(error.code, Code::Invalid, "{error}");
 
     // An item above the limit, after a valid request.
-    let append = raw::open(Kind::LogAppend as u16, &open_append());
+    let append = raw::open(Kind::LogAppendMarked as u16, &common::Append);
     let error = raw.error(&[append.as_slice(), &too_long].concat()).await;
     assert_eq!(error.code, Code::TooLarge, "{error}");
     // Items without an end.
@@ -567,8 +559,11 @@ async fn long_texts_of_a_peer_count_until_their_calls_end() {
         cluster.node(&env.child("ann"), ANY, READER),
     );
     let peer = client.dial(&api).await.unwrap();
-    let query =
-        |bytes| ApiQuery { sparql: " ".repeat(bytes), base_iri: None, position: Position::Latest };
+    let query = |bytes| ApiEvaluate {
+        body: QueryBody::Sparql(" ".repeat(bytes)),
+        position: Position::Latest,
+        options: Default::default(),
+    };
     let running =
         async |count| api.until(|| api.seen.running.load(Ordering::SeqCst) == count).await;
     let (longest, mut calls) = (query(TEXT_BYTES_MAX), Vec::new());
@@ -628,5 +623,16 @@ async fn no_call_is_served_without_a_valid_handshake() {
     .unwrap();
     let closed = raw.connection.closed().await.to_string();
     assert!(closed.contains("api-or"), "{closed}");
+
+    let raw = raw::connect(&cluster, &env, &log).await;
+    let hello = Hello { software: "0.2.0".into(), format: 4, ..Hello::of(&identity(API_VA), 1) };
+    let (mut send, _receive) = raw.connection.open_bi().await.unwrap();
+    let greeting = raw::open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello });
+    send.write_all(&[greeting, raw::frame(3, &[])].concat()).await.unwrap();
+    let closed = raw.connection.closed().await.to_string();
+    assert!(
+        closed.contains("api-va runs Beam 0.2.0") && closed.contains("to 0.3.0 first"),
+        "{closed}"
+    );
     assert!(log.peers.connections().is_empty());
 }

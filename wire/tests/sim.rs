@@ -6,7 +6,7 @@ mod common;
 use beam_certs::days;
 use beam_wire::env::sim::{Link, SimWorld, Trace};
 use beam_wire::ids::LogIndex;
-use beam_wire::message::log::{LogAppend, LogRead, LogTail, Proposal, Proposals};
+use beam_wire::message::log::{LogTail, Proposal, Proposals};
 use beam_wire::message::view::ViewStatus;
 use beam_wire::quic::{CallOptions, Lane, Target};
 use beam_wire::{Code, Retry};
@@ -52,13 +52,13 @@ async fn a_busy_minute(world: SimWorld) -> (Trace, Duration) {
     for reply in futures::future::join_all(asks).await {
         assert_eq!(reply, Ok(version(7)));
     }
-    let read = LogRead { epoch: None, from: LogIndex(1), follow: true };
+    let read = common::Read { from: LogIndex(1) };
     let mut follows = peer.call(&read, CallOptions::default()).await.unwrap();
     for index in 1..=1000 {
         assert_eq!(follows.next().await.unwrap().unwrap().first, LogIndex(index));
     }
     drop(follows);
-    let append = LogAppend { epoch: None, forwarded: false };
+    let append = common::Append;
     let mut appends = peer.call(&append, CallOptions::default()).await.unwrap();
     for index in 1..=20 {
         let proposal = Proposal { origin: None, body: vec![7; 10_000].into() };

@@ -8,7 +8,7 @@ use beam_wire::env::Env;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::support::Support;
 use beam_wire::message::view::{
-    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewStatus, ViewTerms, ViewVerdict,
+    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewPlaces, ViewStatus, ViewTerms, ViewVerdict,
 };
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{
@@ -24,6 +24,17 @@ use std::time::Duration;
 
 /// The delay of a late reply.
 const LATE: Duration = Duration::from_secs(1);
+
+const FORWARDED: [Kind; 8] = [
+    Kind::ViewStatus,
+    Kind::ViewInstances,
+    Kind::ViewPlaces,
+    Kind::ViewLoad,
+    Kind::ViewLookup,
+    Kind::ViewTerms,
+    Kind::ViewVerdict,
+    Kind::ViewCount,
+];
 
 /// A relay in front of one view.
 pub struct Relay {
@@ -98,6 +109,7 @@ impl Forwarder {
         match call.kind {
             Kind::ViewStatus => self.pass::<ViewStatus>(call).await,
             Kind::ViewInstances => self.pass::<ViewInstances>(call).await,
+            Kind::ViewPlaces => self.pass::<ViewPlaces>(call).await,
             Kind::ViewLoad => self.pass::<ViewLoad>(call).await,
             Kind::ViewLookup => self.pass::<ViewLookup>(call).await,
             Kind::ViewTerms => self.pass::<ViewTerms>(call).await,
@@ -121,7 +133,7 @@ impl Service for Answering {
 
     /// The relay forwards only look-ups.
     fn support(&self) -> Support {
-        Support::of_released(1)
+        Support { calls: FORWARDED.map(|kind| (kind as u16, Vec::new())).into() }
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

@@ -13,7 +13,6 @@ use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::request::Bounded;
-use beam_wire::message::support::Support;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service,
     Tls,
@@ -306,6 +305,16 @@ impl Client {
         })
     }
 
+    /// As [`Client::for_text`]. The shapes of a validation count as its text.
+    pub(crate) fn for_statement(
+        &self,
+        statement: &crate::Statement,
+    ) -> Result<Client, ClientError> {
+        let text_bytes = statement.content().len();
+        crate::TextTooLong::check(text_bytes)?;
+        Ok(Client { text_bytes, ..self.for_text(&statement.sparql)? })
+    }
+
     /// A clone for calls that may outlive the current one, each with this timeout.
     pub(crate) fn for_background(&self, timeout: Duration) -> Client {
         Client { timeout, ends: None, request: None, ..self.clone() }
@@ -505,10 +514,6 @@ struct Claims {
 impl Service for Claims {
     fn hello(&self) -> Hello {
         self.hello.clone()
-    }
-
-    fn support(&self) -> Support {
-        Support::current()
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

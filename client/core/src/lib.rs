@@ -92,7 +92,6 @@ pub use beam_wire::message::loads::{
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::open::OpenRecord;
 pub use beam_wire::message::open::{Edit, Graphs, TransactionKey, TransactionKeyError};
-pub use beam_wire::message::options::RequestOptions;
 pub use beam_wire::message::ownership::BackupDetails;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
@@ -107,6 +106,7 @@ pub use beam_wire::term::Term;
 pub use beam_wire::text::{TEXT_BYTES_MAX, TextTooLong};
 pub use beam_wire::time::{Timestamp, When};
 pub use beam_wire::topology::TopologyDns;
+pub use statement::RequestOptions;
 
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 

@@ -125,7 +125,7 @@ mod tests {
     use super::*;
     use beam_wire::Role;
 
-    const KIND: Kind = Kind::ApiQuery;
+    const KIND: Kind = Kind::ApiEvaluate;
 
     fn node(name: &str, priority: u16, weight: u16) -> NodeAddress {
         let (_, datacenter) = name.split_once('-').unwrap();
@@ -174,7 +174,7 @@ mod tests {
 
         // A node that does not support one call is still used for others, and is tried again for
         // this one when it may have been upgraded.
-        nodes.is_too_old(&c, Kind::ApiUpdate, now);
+        nodes.is_too_old(&c, Kind::ApiModify, now);
         assert_eq!(order(&nodes, now), "c-or2 b-or1 a-va d-ie");
         nodes.is_too_old(&c, KIND, now);
         nodes.failed(&a, now);

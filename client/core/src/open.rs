@@ -153,7 +153,7 @@ impl OpenTransaction {
     /// transaction is not open.
     pub async fn query_statement(&self, statement: &Statement) -> Result<Answer, ClientError> {
         self.check_not_failed()?;
-        let client = self.client.for_text(&statement.sparql)?.for_one_call().for_one_request();
+        let client = self.client.for_statement(statement)?.for_one_call().for_one_request();
         let mut request = statement.as_query(Position::Latest);
         request.options.tenant = self.opened.user.clone().or(request.options.tenant);
         request.options.open = Some(self.opened.clone());
@@ -189,7 +189,7 @@ impl OpenTransaction {
         statement: &Statement,
     ) -> Result<Option<Notice>, ClientError> {
         let updating = async {
-            self.client.for_text(&statement.sparql)?;
+            self.client.for_statement(statement)?;
             let update = statement.as_update(TransactionId::new(LogIndex(0), 0), None, false);
             let call = self.begin_step(Some(update.sparql), update.options).await?;
             let (reply, omissions) = self.finish_step(call).await?;

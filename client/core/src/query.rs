@@ -61,7 +61,7 @@ impl Client {
         statement: &Statement,
         position: Position,
     ) -> Result<Answer, ClientError> {
-        let client = self.for_text(&statement.sparql)?.for_one_call();
+        let client = self.for_statement(statement)?.for_one_call();
         client.answer(Encoded::of(&self.request_for(statement, position)), position).await
     }
 
@@ -193,7 +193,7 @@ impl Client {
         position: Position,
         analyze: bool,
     ) -> Result<QueryPlan, ClientError> {
-        let client = self.for_text(&statement.sparql)?.for_one_call();
+        let client = self.for_statement(statement)?.for_one_call();
         let ApiEvaluate { body, position, options } = self.request_for(statement, position);
         client.for_one_request().ask_any(&ApiPlan { body, position, analyze, options }).await
     }

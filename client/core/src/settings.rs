@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::message::Kind;
-use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::message::prefixes::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
     ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, LANGUAGE_TAGS,

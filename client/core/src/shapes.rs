@@ -1,13 +1,11 @@
 //! Validation with SHACL, and the check of the axioms.
 
 use crate::{Client, ClientError, Statement};
-use beam_wire::message::options::Purpose;
-use beam_wire::message::request::Validation;
-use beam_wire::released::{axioms_text, validation_text};
+use beam_wire::message::request::{QueryBody, Validation};
 use beam_wire::settings::{SETTINGS_GRAPH, SKIP_UNUSABLE};
 use beam_wire::shacl::ValidationReport;
 use beam_wire::term::XSD;
-use beam_wire::{Position, SetHash, Term};
+use beam_wire::{Position, Term};
 
 impl Statement {
     /// A query whose triples are the SHACL report on a graph, or on all graphs together.
@@ -19,10 +17,8 @@ impl Statement {
         let name = graph.map(|iri| Term::Iri(iri.into()));
         shapes.iter().flatten().chain(&name).try_for_each(Term::check)?;
 
-        let mut statement = Statement::new(validation_text(shapes, graph));
         let validation = Validation::new(shapes, graph.map(String::from));
-        statement.validation = Some((validation, SetHash::of(statement.sparql.as_bytes())));
-        statement.options.purpose = Purpose::Validate;
+        let statement = Statement::of_check(QueryBody::Validate(validation));
         Ok(statement.union_default_graph(true).infer(false).forbid_federation())
     }
 
@@ -44,9 +40,12 @@ impl Statement {
     /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and
     /// `reason`.
     pub fn ignored_axioms() -> Statement {
-        let mut statement = Statement::new(axioms_text());
-        statement.options.purpose = Purpose::CheckAxioms;
-        statement.union_default_graph(true).infer(true)
+        Statement::of_check(QueryBody::CheckAxioms).union_default_graph(true).infer(true)
+    }
+
+    fn of_check(check: QueryBody) -> Statement {
+        let statement = Statement::new(check.label());
+        Statement { check: Some(check), ..statement }
     }
 }
 

@@ -1,12 +1,11 @@
 //! A query or an update with more than its text.
 
-use beam_wire::message::options::{Purpose, RequestOptions};
 use beam_wire::message::request::{
-    ApiEvaluate, ApiModify, QueryBody, QueryOptions, TemplateGraphs, UpdateOptions, Validation,
+    ApiEvaluate, ApiModify, QueryBody, QueryOptions, TemplateGraphs, UpdateOptions,
 };
 use beam_wire::message::scope::{Dataset, Scope};
 use beam_wire::own::own_statement;
-use beam_wire::{Name, Position, SetHash, Term, TransactionId, Version};
+use beam_wire::{Name, Position, Term, TransactionId, Version};
 use std::collections::BTreeMap;
 
 /// SPARQL with a base IRI, a dataset, bound variables or restrictions: for
@@ -43,8 +42,23 @@ pub struct Statement {
     pub skips_unusable_geometries: Option<bool>,
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
     pub(crate) template_graphs: TemplateGraphs,
-    /// The shapes of a validation, with the hash of the text that stands for them.
-    pub(crate) validation: Option<(Validation, SetHash)>,
+    /// What is run in place of the text: a validation, or the check of the axioms.
+    pub(crate) check: Option<QueryBody>,
+}
+
+/// The options of a query or an update. The default changes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RequestOptions {
+    /// Whether all graphs together are the default graph; none for the setting of the database.
+    pub union_default_graph: Option<bool>,
+    /// An update may not write the settings, even if the client is an admin.
+    pub protects_settings: bool,
+    /// The requests of one tenant get only a share of the slots of an api node.
+    pub tenant: Option<Name>,
+    /// SERVICE and LOAD may call the URLs that the operator has listed.
+    pub federates: bool,
+    /// Whether it sees inferred facts; none for the setting of the database.
+    pub infer: Option<bool>,
 }
 
 impl Statement {
@@ -63,7 +77,7 @@ impl Statement {
             deletes_from_all_graphs: false,
             skips_unusable_geometries: None,
             template_graphs: TemplateGraphs::default(),
-            validation: None,
+            check: None,
         }
     }
 
@@ -184,17 +198,12 @@ impl Statement {
     }
 
     fn body(&self) -> QueryBody {
-        match (self.options.purpose, &self.validation) {
-            (Purpose::Answer, _) => QueryBody::Sparql(self.sparql.clone()),
-            (Purpose::CheckAxioms, _) => QueryBody::CheckAxioms,
-            (Purpose::Validate, Some((validation, text)))
-                if *text == SetHash::of(self.sparql.as_bytes()) =>
-            {
-                QueryBody::Validate(validation.clone())
-            }
-            // The caller has written or changed the text.
-            (Purpose::Validate, _) => QueryBody::ValidateTemplate(self.sparql.clone()),
-        }
+        self.check.clone().unwrap_or_else(|| QueryBody::Sparql(self.sparql.clone()))
+    }
+
+    /// The bytes that count against the limit of a text.
+    pub(crate) fn content(&self) -> &[u8] {
+        self.check.as_ref().map_or(self.sparql.as_bytes(), QueryBody::content)
     }
 
     pub(crate) fn as_update(

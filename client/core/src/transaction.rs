@@ -407,7 +407,7 @@ impl Transaction {
         let mut request = statement.as_query(position);
         request.options.in_transaction = true;
         let answer =
-            client.for_text(&statement.sparql)?.answer(Encoded::of(&request), position).await?;
+            client.for_statement(statement)?.answer(Encoded::of(&request), position).await?;
         answer.all_and_reads().await
     }
 

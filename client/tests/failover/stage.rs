@@ -7,10 +7,10 @@ use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
-    ApiCommitted, ApiQuery, ApiTransact, ApiUpdate, CommittedReply, Outcome, QueryReply, Shape,
-    TransactReply,
+    ApiCommitted, ApiTransact, CommittedReply, Outcome, QueryReply, Shape, TransactReply,
 };
 use beam_wire::message::hello::Hello;
+use beam_wire::message::request::{ApiEvaluate, ApiModify, UpdateReply};
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Peers, Service};
 use beam_wire::{
     CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Role, TransactionId, Version,
@@ -82,7 +82,7 @@ impl Script {
     }
 
     async fn query(self, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<ApiQuery>()?;
+        let mut call = call.open::<ApiEvaluate>()?;
         self.shared.lock().unwrap().positions.push(call.request.position);
         let step = self.late(self.step()).await;
         let shape = Shape::Solutions { variables: vec!["x".into()] };
@@ -112,12 +112,13 @@ impl Script {
     }
 
     async fn update(self, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<ApiUpdate>()?;
+        let mut call = call.open::<ApiModify>()?;
         self.shared.lock().unwrap().ids.push(call.request.id);
         match self.late(self.step()).await {
             Fails(code) => Err(fault(code)),
             Answers(changes) => {
-                call.reply(&Outcome { version: self.now(), attempts: changes as u32 }).await
+                let outcome = Outcome { version: self.now(), attempts: changes as u32 };
+                call.reply(&UpdateReply { outcome, effect: None, kept_in: None }).await
             }
             Hangs | Late(_) | Recovers | Breaks(_) => std::future::pending().await,
         }
@@ -188,7 +189,7 @@ impl Service for Script {
             datacenter: Some(name(datacenter)),
             roles: vec!["api".into()],
             software: String::new(),
-            format: 1,
+            format: beam_wire::command::FORMAT,
             serves: Vec::new(),
             boot: 1,
         }
@@ -197,8 +198,8 @@ impl Service for Script {
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let script = self.clone();
         match call.kind {
-            Kind::ApiQuery => Box::pin(script.query(call)),
-            Kind::ApiUpdate => Box::pin(script.update(call)),
+            Kind::ApiEvaluate => Box::pin(script.query(call)),
+            Kind::ApiModify => Box::pin(script.update(call)),
             Kind::ApiTransact => Box::pin(script.transact(call)),
             Kind::ApiCommitted => Box::pin(script.committed(call)),
             Kind::ApiRetry | Kind::ApiProgress | Kind::ApiPlace => {

@@ -70,7 +70,7 @@ impl Sources {
             terms,
             estimates,
             at,
-            runs_fragments: fanout.all_support(Kind::ViewFragment),
+            runs_fragments: fanout.all_support(Kind::ViewPartial),
             deadline,
             memory_bytes_max: limits.memory_bytes_max,
             tally: Tally::default(),

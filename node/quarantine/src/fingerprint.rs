@@ -22,11 +22,10 @@ pub fn request_text(body: &QueryBody, options: &QueryOptions) -> QueryText {
     let choices = [options.union_default_graph, options.infer];
     let hash = with_bindings(hash(body.content(), &options.scope, choices), &options.bindings);
     let fingerprint = match body {
-        QueryBody::Sparql(_) => hash,
+        QueryBody::Sparql(_) | QueryBody::Retired => hash,
         QueryBody::Validate(validation) => {
             xxh3_64_with_seed(&codec::encode(&validation.graph), hash)
         }
-        QueryBody::ValidateTemplate(_) => xxh3_64_with_seed(b"template", hash),
         QueryBody::CheckAxioms => hash | OWN,
     };
     with_beginning(fingerprint, body.label())
@@ -107,7 +106,7 @@ mod tests {
             fingerprint_with(|_, options| options.union_default_graph = Some(true)),
             fingerprint_with(|_, options| options.bindings = vec![("s".into(), Term::string("a"))]),
             fingerprint_with(|_, options| options.bindings = vec![("s".into(), Term::string("b"))]),
-            fingerprint_with(|body, _| *body = QueryBody::ValidateTemplate(TEXT.into())),
+            fingerprint_with(|body, _| *body = QueryBody::CheckAxioms),
             in_database(query_text(TEXT), DatabaseId(7)).fingerprint,
         ];
         assert_eq!(all[0], xxh3_64(TEXT.as_bytes()));

@@ -3,7 +3,6 @@
 
 use beam_wire::env::Env;
 use beam_wire::message::hello::Hello;
-use beam_wire::message::support::Support;
 use beam_wire::quic::{Endpoint, Incoming, Peers, Service};
 use beam_wire::{CallError, Code};
 use futures::future::{BoxFuture, FutureExt};
@@ -20,10 +19,6 @@ struct Caller(Hello);
 impl Service for Caller {
     fn hello(&self) -> Hello {
         self.0.clone()
-    }
-
-    fn support(&self) -> Support {
-        Support::current()
     }
 
     fn serve(&self, _: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

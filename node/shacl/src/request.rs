@@ -10,9 +10,9 @@ use beam_engine::parts::{
     Context, Dataset, Footprint, count_up_to, empty_query, given_dataset, look_up, metered,
     readable, terms_with,
 };
-use beam_engine::{CHUNK_BYTES, Data, Event, Limits, Options, Query, QueryError, Result, Summary};
+use beam_engine::{CHUNK_BYTES, Data, Event, Limits, Options, QueryError, Result, Summary};
 use beam_rdf::convert::{check_iri, from_oxrdf};
-use beam_sparql::algebra::{self, Form, TermPattern, TriplePattern};
+use beam_sparql::algebra;
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
 use beam_wire::graphs::Graphs;
@@ -70,21 +70,6 @@ impl Validation {
         let own =
             graph.map(|graph| algebra::Dataset { default: vec![graph], named: Some(Vec::new()) });
         Ok(Validation { shapes, dataset: given.or(own), footprint })
-    }
-
-    /// Takes the shapes from the template of a CONSTRUCT.
-    pub fn of_template(query: Query) -> Result<Validation> {
-        let (algebra, footprint) = query.into_algebra();
-        let Form::Construct(template) = &algebra.form else {
-            return Err(QueryError::Invalid(
-                "a validation needs a CONSTRUCT whose template has the shapes".into(),
-            ));
-        };
-        Ok(Validation {
-            shapes: template.iter().filter_map(stated).collect(),
-            dataset: algebra.dataset,
-            footprint,
-        })
     }
 }
 
@@ -218,15 +203,6 @@ async fn check_graph_exists(cx: &Context<'_>, query: &algebra::Query) -> Result<
         return Err(QueryError::Invalid(message));
     }
     Ok(())
-}
-
-/// As in any template, a triple with a variable is left out.
-fn stated(triple: &TriplePattern) -> Option<[Term; 3]> {
-    let term = |term: &TermPattern| match term {
-        TermPattern::Blank(node) => Some(Term::Blank(node.as_str().into())),
-        other => from_oxrdf(other.ground()?).ok(),
-    };
-    Some([term(&triple.subject)?, term(&triple.predicate.clone().into())?, term(&triple.object)?])
 }
 
 fn is_of_shacl([_, predicate, object]: &[Term; 3]) -> bool {

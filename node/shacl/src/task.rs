@@ -46,9 +46,12 @@ impl Task {
                 QueryBody::Validate(request) => Work::Validate(
                     Box::pin(Validation::decode(request, dataset, limits, env)).await?.into(),
                 ),
-                QueryBody::ValidateTemplate(sparql) => Work::Validate(
-                    Validation::of_template(text(sparql).query(limits, env).await?)?.into(),
-                ),
+                QueryBody::Retired => {
+                    return Err(beam_engine::QueryError::Unsupported(
+                        "a validation must send its shapes as triples: use `Statement::validation`"
+                            .into(),
+                    ));
+                }
                 QueryBody::CheckAxioms => Work::CheckAxioms(
                     metered(limits, env, |meter| given_dataset(dataset, meter)).await?.0,
                 ),

@@ -10,7 +10,8 @@ use beam_wire::command::{Builder, Command};
 use beam_wire::env::Env;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
-use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiTransact};
+use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiTransact};
+use beam_wire::message::request::{ApiEvaluate, QueryBody};
 use beam_wire::quic::{CallOptions, Lane, Peer};
 use beam_wire::{CallError, ClientRole, Code, Role, Term, TransactionId, Version};
 use futures::future::join_all;
@@ -227,7 +228,8 @@ impl ApiNode {
     /// One query.
     async fn ask(&self, position: Position) -> Result<(), CallError> {
         let sparql = "SELECT ?o { <urn:api> <urn:p> ?o }".to_owned();
-        let request = ApiQuery { sparql, base_iri: None, position };
+        let request =
+            ApiEvaluate { body: QueryBody::Sparql(sparql), position, options: Default::default() };
         let deadline = Some(self.env.now() + PATIENCE);
         let mut call = self.peer.call(&request, CallOptions { deadline }).await?;
         while call.next().await?.is_some() {}

@@ -7,7 +7,8 @@ use beam_disk::sim::Loss;
 use beam_tests::recover::recover;
 use beam_tests::{SimCluster, discover, ms, with_large_stack};
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::api::{ApiCommitted, ApiWatch, WatchReply};
+use beam_wire::message::api::{ApiCommitted, ApiWatchFrom, WatchReply};
+use beam_wire::message::log::Place;
 use beam_wire::quic::{CallOptions, Lane, Peer};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Role, Term, TransactionId};
 use std::time::Duration;
@@ -136,7 +137,9 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
             let client = clients.values().next().context("a client")?;
             let after = note(client, "before").await?;
             let peer = api_node(&mut cluster).await?;
-            let mut watching = peer.call(&ApiWatch { after }, CallOptions::default()).await?;
+            let mut watching = peer
+                .call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default())
+                .await?;
             watching.next().await?.context("a first message")?;
 
             let addresses = |role| {
@@ -148,7 +151,7 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
             let (mut heard_at, mut longest) = (silent_from, Duration::ZERO);
             while env.now() < until {
                 match env.timeout_at(until, watching.next()).await {
-                    Ok(reply) => match reply?.context("a further message")? {
+                    Ok(reply) => match reply?.context("a further message")?.reply {
                         WatchReply::Reached(reached) => {
                             ensure!(reached < written, "{reached} was skipped")
                         }
@@ -168,7 +171,12 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
 
             cluster.world.net().heal();
             loop {
-                match env.timeout(PATIENCE, watching.next()).await??.context("a further message")? {
+                match env
+                    .timeout(PATIENCE, watching.next())
+                    .await??
+                    .context("a further message")?
+                    .reply
+                {
                     WatchReply::Reached(_) => {}
                     WatchReply::Changes { version, changes, .. } => {
                         ensure!(version == written && changes.len() == 1, "{version}: {changes:?}");
@@ -195,7 +203,9 @@ fn an_api_node_limits_watches_and_id_lookups() {
             let after = note(client, "before").await?;
             let peer = api_node(&mut cluster).await?;
             let watch = || async {
-                let mut watching = peer.call(&ApiWatch { after }, CallOptions::default()).await?;
+                let mut watching = peer
+                    .call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default())
+                    .await?;
                 watching.next().await?;
                 Ok::<_, CallError>(watching)
             };

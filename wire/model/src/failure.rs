@@ -92,7 +92,7 @@ mod tests {
             assert_eq!(panics.count(error.clone()), error);
         }
 
-        let last = panics.count(CallError::panicked("ViewQuery"));
+        let last = panics.count(CallError::panicked("ViewEvaluate"));
         assert!(last.is_repeated_panic());
         assert_eq!(panics.count(last.clone()), last);
     }

@@ -57,8 +57,6 @@ mod tests {
     /// reader, writer and admin.
     const TABLE: &str = "
         Hello          L V A  r w a
-        LogAppend      L - A  - - a
-        LogRead        - V A  - - a
         LogTail        L V A  - - a
         LogInfo        L V A  - - a
         LogDiscard     L - A  - - a
@@ -91,52 +89,35 @@ mod tests {
         ViewImage      - V -  - - a
         ViewBlock      - V -  - - a
         ViewCut        - V -  - - a
-        ViewPackedCheckpoint - V - - - a
         ViewVerify     - V -  - - a
         ViewLoad       - - A  - - a
-        ApiQuery       - - -  r w a
-        ApiUpdate      - - -  - w a
         ApiTransact    - - -  - w a
         ApiStatus      - - -  r w a
-        ApiRead        - - -  r w a
-        ApiWatch       - - -  r w a
         ApiCommitted   - - -  - w a
         ApiLoad        - - -  r w a
-        ApiUpdateCounted - - - - w a
         NodeRevocations L V A - - a
         NodeMetrics    - - A  - - a
         NodeRequest    - - A  - - a
         NodeSuspects   L V A  - - a
-        ApiQueryScoped - - -  r w a
-        ApiUpdateScoped - - - - w a
         ApiGraph       - - -  r w a
         ApiMetrics     - - -  r w a
-        ApiExplain     - - -  r w a
         ApiQueries     - - -  - - a
         ApiRetry       - - -  r w a
         ApiProgress    - - -  r w a
         ApiQuarantine  - - -  r w a
         ApiPlace       - - -  r w a
         ApiWatchFrom   - - -  r w a
-        ViewQuery      - - A  - - a
         ViewNext       - - A  - - a
-        ViewPiece      - - A  - - a
         ViewEstimate   - - A  - - a
         ViewScan       - - A  - - a
         ViewTraverse   - - A  - - a
-        ViewPieceOf    - - A  - - a
         ViewProblems   - V A  - - a
         ViewPlaces     L V A  - - a
         ViewSave       - - -  - - a
         ClientClaim    - - A  - - -
         NodeKinds      - - A  - - a
-        ApiQueryWith   - - -  r w a
-        ApiExplainWith - - -  r w a
-        ApiUpdateWith  - - -  - w a
         ApiAddPrefixes - - -  - w a
         ApiVersion     - - -  r w a
-        ViewQueryWith  - - A  - - a
-        ViewTraverseWith - - A - - a
         ViewErase      - - -  - - a
         LogSeal        - - -  - - a
         LogClock       L - -  - - -
@@ -144,32 +125,22 @@ mod tests {
         ViewDifference - - A  - - a
         ViewEffects    - - A  - - a
         ViewMarks      - - A  - - a
-        ApiTransactFor - - -  - w a
         ApiVersionAt   - - -  r w a
         ApiPast        - - -  r w a
-        ApiHistory     - - -  r w a
         ApiDifference  - - -  r w a
         ApiRevert      - - -  - w a
         ApiHistoryRows - - -  r w a
         ApiFindLoad    - - -  r w a
-        LogBackups     - - A  - - a
-        LogBackupNote  - - -  - - a
-        ApiBackups     - - -  r w a
         LogBackupDetails - - A  - - a
         LogBackupUpdate  L - -  - - a
         ApiBackupDetails - - -  r w a
-        ViewFragment   - - A  - - a
         ViewSample     - - A  - - a
-        ViewLanguages  - - A  - - a
         ViewSearch     - - A  - - a
-        ViewIndexes    - - A  - - a
-        ApiIndexes     - - -  r w a
         ViewSearchWindows - - A - - a
         ViewAllIndexes - - A  - - a
         ApiAllIndexes  - - -  r w a
         LogAppendMarked L - A  - - a
         ViewLastWrite  - - A  - - a
-        ViewLastFactWrite - - A - - a
         NodeConfig     - - A  r w a
         NodeRenewals   L V A  - - a
         NodeOwnRenewal - - -  r w a
@@ -254,6 +225,6 @@ mod tests {
     fn a_node_with_two_roles_has_the_permissions_of_both() {
         let both = identity("spiffe://c/dc/d/node/n/role/log.view");
         assert!(may(&both, Kind::RaftVote) && may(&both, Kind::ViewCheckpoint));
-        assert!(!may(&both, Kind::ApiUpdate));
+        assert!(!may(&both, Kind::ApiModify));
     }
 }

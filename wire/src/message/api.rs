@@ -9,17 +9,6 @@ use crate::term::{Term, TermId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A SPARQL query. The first reply is a head; rows or triples follow, then a summary.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiQuery {
-    /// SPARQL 1.1 Query: SELECT, ASK, CONSTRUCT or DESCRIBE.
-    pub sparql: String,
-    /// The base for relative IRIs.
-    pub base_iri: Option<String>,
-    /// The version to read.
-    pub position: Position,
-}
-
 /// A part of a query result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum QueryReply {
@@ -44,7 +33,7 @@ pub enum QueryReply {
         /// delay.
         hedges: u32,
     },
-    /// Before the summary of an [`ApiRead`]: the read set, for conflict detection.
+    /// Before the summary of a query in a transaction: the read set, for conflict detection.
     Reads {
         /// Hashes of the access paths that were read; sorted, at most
         /// [`crate::command::READS_MAX`].
@@ -69,21 +58,6 @@ pub enum Shape {
     Graph,
 }
 
-call!(ApiQuery -> QueryReply);
-
-/// A query within a transaction: as [`ApiQuery`], and the replies include the read set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiRead {
-    /// As in [`ApiQuery`].
-    pub sparql: String,
-    /// As in [`ApiQuery`].
-    pub base_iri: Option<String>,
-    /// As in [`ApiQuery`].
-    pub position: Position,
-}
-
-call!(ApiRead -> QueryReply);
-
 /// All triples of a graph of any size, in no particular order. The replies are those of a
 /// CONSTRUCT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,13 +69,6 @@ pub struct ApiGraph {
 }
 
 call!(ApiGraph -> QueryReply);
-
-/// Streams every change of facts after a version, in commit order, without end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiWatch {
-    /// Start after this version.
-    pub after: Version,
-}
 
 /// An item of a change stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,9 +111,7 @@ impl FactChange {
     }
 }
 
-call!(ApiWatch -> WatchReply);
-
-/// As [`ApiWatch`], for a watcher that proves its place.
+/// Streams every change of facts after a place, in commit order, without end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiWatchFrom {
     /// Start after this entry.
@@ -194,19 +159,6 @@ pub struct CommittedReply {
 
 call!(ApiCommitted -> CommittedReply);
 
-/// A SPARQL update: one transaction, however many operations it has.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiUpdate {
-    /// SPARQL 1.1 Update.
-    pub sparql: String,
-    /// The base for relative IRIs.
-    pub base_iri: Option<String>,
-    /// The idempotency key: however often the call is sent, the update is committed at most once.
-    pub id: TransactionId,
-    /// Evaluate its conditions at this version or a newer one.
-    pub at_least: Option<Version>,
-}
-
 /// The outcome of a committed update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
@@ -217,15 +169,6 @@ pub struct Outcome {
     /// then nothing was committed under its id, and another api node that received the same request
     /// may still commit it.
     pub attempts: u32,
-}
-
-call!(ApiUpdate -> Outcome);
-
-/// As [`ApiUpdate`], and returns how many facts the update changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiUpdateCounted {
-    /// The update.
-    pub update: ApiUpdate,
 }
 
 /// The outcome of an update, and how many facts it changed.
@@ -250,8 +193,6 @@ pub struct Effect {
     /// numbers are upper limits.
     pub exact: bool,
 }
-
-call!(ApiUpdateCounted -> CountedOutcome);
 
 /// A transaction that the client has encoded: a [`crate::command::Command::Transact`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -105,35 +105,3 @@ impl Backups {
         merged
     }
 }
-
-/// Returns the backups that a log node knows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogBackups {
-    /// Wait until this version can be restored from one of them. Refused if there is no backup.
-    pub archived: Option<Version>,
-}
-
-call!(LogBackups -> Backups);
-
-/// Changes what a log node knows of a backup. Returns what it knew before.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LogBackupNote {
-    /// The progress of a writer.
-    Report(BackupReport),
-    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that
-    /// backup.
-    Drill(String, DrillReport),
-    /// The backup at this URL has ended: truncation no longer waits for it.
-    Forget(String),
-}
-
-call!(LogBackupNote -> Backups);
-
-/// As [`LogBackups`], from all log nodes that respond.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiBackups {
-    /// As in [`LogBackups`].
-    pub archived: Option<Version>,
-}
-
-call!(ApiBackups -> Backups);

@@ -4,7 +4,6 @@
 //! the same trace id. The client counts the nodes that may be running it, or were lost while they
 //! did, and keeps them to [`NODES_MAX`].
 
-use super::query::{PieceRows, ViewPiece};
 use crate::{CallError, Code, Name};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -124,19 +123,6 @@ pub struct QueryText {
     /// The beginning of the text.
     pub beginning: String,
 }
-
-/// As [`ViewPiece`], and names the query that the piece is of.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewPieceOf {
-    /// What to run.
-    pub piece: ViewPiece,
-    /// The query or update as its client has sent it.
-    pub query: QueryText,
-    /// The query's limit of memory, which binds each of its pieces.
-    pub memory_bytes: u64,
-}
-
-call!(ViewPieceOf -> PieceRows);
 
 /// Passes on the queries under which nodes have ended. The receiver merges them with its own, and
 /// replies with the result.

@@ -98,10 +98,8 @@ pub fn takes_database(kind: Kind) -> bool {
             | ViewSample
             | ViewSearch
             | ViewSearchWindows
-            | ViewIndexes
             | ViewAllIndexes
             | ViewLastWrite
-            | ViewLastFactWrite
             | ViewEvaluate
             | ViewPartial
     );
@@ -114,10 +112,8 @@ pub fn takes_database(kind: Kind) -> bool {
             | ApiAddPrefixes
             | ApiVersion
             | ApiPast
-            | ApiHistory
             | ApiDifference
             | ApiRevert
-            | ApiIndexes
             | ApiAllIndexes
             | ApiSize
             | ApiEvaluate

@@ -1,26 +1,16 @@
 //! Plan fragments that do more than a [`Piece`](super::query::Piece), and the samples by which they
 //! are planned.
 
-use super::contain::ViewPieceOf;
 use super::query::PieceRows;
-use super::view::{TermsChunk, ViewTerms};
 use crate::{Range, Space, TermId, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// As [`ViewPieceOf`]. The text may also have OPTIONAL, UNION and BIND, and may select aggregates,
-/// of which partial results are returned for each group of the returned variables.
+/// What a fragment has beyond a piece. Its text may also have OPTIONAL, UNION and BIND, and may
+/// select aggregates, of which partial results are returned for each group of the returned
+/// variables.
 ///
 /// A group of n rows becomes two rows: one with the sums, and one with zeros and the count n − 1.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewFragment {
-    /// What to run.
-    pub piece: ViewPieceOf,
-    /// How to run it.
-    pub options: FragmentOptions,
-}
-
-/// What a fragment has beyond a piece.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FragmentOptions {
     /// The space of the range. In the object space, the patterns have one object instead of one
@@ -64,8 +54,6 @@ pub struct FragmentRows {
     /// The view could not evaluate all expressions for these rows, so the caller must.
     pub are_undecided: bool,
 }
-
-call!(ViewFragment -> FragmentRows);
 
 /// The ids, the keys, the columns and the counts. Numbers of one width are copied many times as
 /// fast as varints are.
@@ -140,13 +128,3 @@ pub struct ObjectSample {
 }
 
 call!(ViewSample -> ObjectSample);
-
-/// As [`ViewTerms`], but in place of each term comes its language, as a string. That is empty if it
-/// has none.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewLanguages {
-    /// The terms.
-    pub terms: ViewTerms,
-}
-
-call!(ViewLanguages -> TermsChunk);

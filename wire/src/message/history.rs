@@ -1,21 +1,10 @@
 //! The past of the database: versions by time, who changed what, the difference of two versions,
 //! and reverts.
 
-use super::api::{ApiTransact, FactChange, TransactReply};
+use super::api::FactChange;
 use crate::command::Writer;
 use crate::{LogIndex, Name, Position, Term, Timestamp, TransactionId, Version};
 use serde::{Deserialize, Serialize};
-
-/// As [`ApiTransact`], and names the user for whom the client writes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiTransactFor {
-    /// The transaction.
-    pub transact: ApiTransact,
-    /// See [`Writer::user`].
-    pub user: Name,
-}
-
-call!(ApiTransactFor -> TransactReply);
 
 /// Returns the version that was the newest at a time. Fails with `TooOld` before the history, and
 /// with `Ahead` in the future.
@@ -127,8 +116,6 @@ pub struct TransactionRecord {
     /// How many it has deleted.
     pub deleted: u64,
 }
-
-call!(ApiHistory -> History);
 
 /// Streams the facts that only one of two versions has. The first reply comes at once, and may be
 /// empty.

@@ -34,16 +34,10 @@ pub struct BuildProgress {
 }
 
 impl BuildProgress {
-    /// The progress as version 0.1.0 reports it; none unless the index is a text index.
+    /// The progress of a text index; none for another kind.
     pub fn of_text_index(self) -> Option<IndexProgress> {
         let BuildProgress { index, rows, missing_rows, bytes } = self;
         Some(IndexProgress { index: index.text()?, rows, missing_rows, bytes })
-    }
-}
-
-impl From<IndexProgress> for BuildProgress {
-    fn from(IndexProgress { index, rows, missing_rows, bytes }: IndexProgress) -> BuildProgress {
-        BuildProgress { index: IndexDefinition::Text(index), rows, missing_rows, bytes }
     }
 }
 
@@ -63,7 +57,7 @@ pub struct AllIndexes {
 }
 
 impl AllIndexes {
-    /// The reply to [`ApiIndexes`](super::search::ApiIndexes).
+    /// The text indexes alone.
     pub fn of_text_indexes(self) -> Indexes {
         let texts = |all: Vec<BuildProgress>| {
             all.into_iter().filter_map(BuildProgress::of_text_index).collect()
@@ -71,16 +65,6 @@ impl AllIndexes {
         Indexes {
             at: self.at,
             nodes: self.nodes.into_iter().map(|(node, all)| (node, all.map(texts))).collect(),
-        }
-    }
-}
-
-impl From<Indexes> for AllIndexes {
-    fn from(Indexes { at, nodes }: Indexes) -> AllIndexes {
-        let all = |texts: Vec<IndexProgress>| texts.into_iter().map(BuildProgress::from).collect();
-        AllIndexes {
-            at,
-            nodes: nodes.into_iter().map(|(node, texts)| (node, texts.map(all))).collect(),
         }
     }
 }

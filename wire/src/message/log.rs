@@ -66,8 +66,6 @@ pub struct Appended {
     pub indexes: Vec<LogIndex>,
 }
 
-call!(LogAppend, items Proposals -> Appended);
-
 /// As [`LogAppend`], for a caller that acknowledges writes before their verdicts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogAppendMarked {
@@ -123,8 +121,6 @@ pub enum Entry {
         body: Bytes,
     },
 }
-
-call!(LogRead -> Entries);
 
 /// Returns the newest index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

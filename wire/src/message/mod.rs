@@ -5,8 +5,7 @@
 //! has the permissions of each role. Nothing here depends on the transport.
 //!
 //! Each operation has one call. A call grows by [`tagged`] options, which [`request`] declares, and
-//! peers name the calls and options that they [`support`] when they connect. The kinds that these
-//! calls have replaced are known only to [`crate::released`].
+//! peers name the calls and options that they [`support`] when they connect.
 
 /// Makes a request a [`Call`] of the kind with the same name, and gives the types of its items, if
 /// it has any, and of its replies.
@@ -43,8 +42,8 @@ pub mod metrics;
 pub mod node;
 pub mod notice;
 pub mod open;
-pub mod options;
 pub mod ownership;
+pub mod prefixes;
 pub mod query;
 pub mod raft;
 pub mod repairs;

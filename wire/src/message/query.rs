@@ -1,31 +1,12 @@
 //! Queries that run inside views, their plans, and the queries of an api node.
 
-use super::api::{ApiQuery, Shape};
-use super::scope::Scope;
+use super::api::Shape;
 use super::view::LookupChunk;
 use crate::fact::Pattern;
 use crate::{Fact, Name, Range, Space, TermId, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-/// Runs a whole query on a view that holds all ranges. The replies are the first page of its
-/// result.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewQuery {
-    /// The version to read.
-    pub at: Version,
-    /// The query.
-    pub sparql: String,
-    /// For relative IRIs.
-    pub base_iri: Option<String>,
-    /// What it sees and may use.
-    pub scope: Scope,
-    /// What is returned.
-    pub wanted: Wanted,
-    /// Every replica must return the same rows in the same order.
-    pub repeatable: bool,
-}
 
 /// What is returned for a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,8 +42,6 @@ pub enum ResultChunk {
     },
 }
 
-call!(ViewQuery -> ResultChunk);
-
 /// Asks for the next page of a result, or ends its query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewNext {
@@ -74,24 +53,12 @@ pub struct ViewNext {
 
 call!(ViewNext -> ResultChunk);
 
-/// Runs a piece of a query on some subjects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewPiece {
-    /// The version to read.
-    pub at: Version,
-    /// Only subjects at these points.
-    pub range: Range,
-    /// What to run.
-    pub piece: Piece,
-}
-
 /// Patterns with one subject. A filter keeps the rows whose terms the view does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Piece {
     /// A `SELECT *`.
     pub sparql: String,
-    /// The graphs that are merged into its default graph. For a view that knows
-    /// [`ViewQueryWith`](super::options::ViewQueryWith), the id of
+    /// The graphs that are merged into its default graph. The id of
     /// [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named graphs but that of the
     /// settings.
     pub default_graphs: Vec<TermId>,
@@ -124,8 +91,6 @@ pub struct PieceRows {
     /// How often each row occurs; empty unless rows are counted.
     pub counts: Vec<u32>,
 }
-
-call!(ViewPiece -> PieceRows);
 
 /// Follows facts from node to node, as far as the view holds the nodes that it reaches.
 ///
@@ -229,15 +194,6 @@ pub struct Estimate {
 
 call!(ViewEstimate -> Estimate);
 
-/// Asks for the plan of a query.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiExplain {
-    /// The query.
-    pub query: ApiQuery,
-    /// Run and measure it.
-    pub analyze: bool,
-}
-
 /// The plan of a query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryPlan {
@@ -290,8 +246,6 @@ pub fn add_traffic(all: &mut Vec<Traffic>, more: Traffic) {
         Err(i) => all.insert(i, more),
     }
 }
-
-call!(ApiExplain -> QueryPlan);
 
 /// Lists the running and the slowest recent queries of an api node, one in each reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -56,8 +56,8 @@ pub enum QueryBody {
     Sparql(String),
     /// The result is a SHACL report.
     Validate(Validation),
-    /// As `Validate`, with the shapes in the template of a CONSTRUCT, and the graph in its FROM.
-    ValidateTemplate(String),
+    /// This variant only keeps the number of the next one.
+    Retired,
     /// The result lists the axioms that inference ignores.
     CheckAxioms,
 }
@@ -66,8 +66,9 @@ impl QueryBody {
     /// What lists of running and of quarantined queries show.
     pub fn label(&self) -> &str {
         match self {
-            QueryBody::Sparql(text) | QueryBody::ValidateTemplate(text) => text,
+            QueryBody::Sparql(text) => text,
             QueryBody::Validate(_) => "(validation with SHACL)",
+            QueryBody::Retired => "",
             QueryBody::CheckAxioms => "(check of the axioms)",
         }
     }
@@ -75,9 +76,9 @@ impl QueryBody {
     /// The part that may be long: the text, or the shapes.
     pub fn content(&self) -> &[u8] {
         match self {
-            QueryBody::Sparql(text) | QueryBody::ValidateTemplate(text) => text.as_bytes(),
+            QueryBody::Sparql(text) => text.as_bytes(),
             QueryBody::Validate(validation) => &validation.shapes,
-            QueryBody::CheckAxioms => &[],
+            QueryBody::Retired | QueryBody::CheckAxioms => &[],
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Queries and updates that a client makes for somebody with fewer rights than its own, or over a
 //! dataset that their text does not name.
 
-use super::api::{ApiQuery, ApiUpdate, CountedOutcome, QueryReply};
 use crate::term::Term;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -51,27 +50,3 @@ impl GraphSet {
         )
     }
 }
-
-/// As [`ApiQuery`], within a scope.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiQueryScoped {
-    /// The query.
-    pub query: ApiQuery,
-    /// The scope of the query.
-    pub scope: Scope,
-}
-
-call!(ApiQueryScoped -> QueryReply);
-
-/// As [`ApiUpdate`], within a scope.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiUpdateScoped {
-    /// The update.
-    pub update: ApiUpdate,
-    /// Whether to count the facts that it changes.
-    pub counted: bool,
-    /// The scope of the update.
-    pub scope: Scope,
-}
-
-call!(ApiUpdateScoped -> CountedOutcome);

@@ -25,7 +25,8 @@ call!(ViewSearch -> SearchReply);
 pub struct Search {
     /// The predicate and its analyzer.
     pub index: TextIndex,
-    /// The graphs, as in [`ViewTraverseWith`](super::options::ViewTraverseWith).
+    /// The graphs. The id of [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named
+    /// graphs but that of the settings.
     pub graphs: Vec<TermId>,
     /// What is searched for.
     pub query: TextQuery,
@@ -107,20 +108,6 @@ impl Hit {
     }
 }
 
-/// Tells the views of a node which text indexes are defined: only one partition has those facts.
-/// There is a reply for each index.
-///
-/// The spatial indexes of the views stay as they are.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewIndexes {
-    /// The version of the definitions. A view ignores them if it knows newer ones.
-    pub at: Version,
-    /// All definitions.
-    pub indexes: Vec<TextIndex>,
-}
-
-call!(ViewIndexes -> IndexProgress);
-
 /// How far a node has built an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexProgress {
@@ -133,12 +120,6 @@ pub struct IndexProgress {
     /// The size of its files.
     pub bytes: u64,
 }
-
-/// Tells all views the latest definitions, and returns their progress.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiIndexes;
-
-call!(ApiIndexes -> Indexes);
 
 /// The text indexes of all views.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

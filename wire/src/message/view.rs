@@ -221,12 +221,6 @@ pub struct LastWrite {
 
 call!(ViewLastWrite -> LastWrite);
 
-/// As [`ViewLastWrite`], but the clear of a graph counts as no write.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewLastFactWrite(pub ViewLastWrite);
-
-call!(ViewLastFactWrite -> LastWrite);
-
 /// Returns how many facts match each pattern, from maintained counters where possible. The query
 /// planner uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

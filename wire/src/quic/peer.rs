@@ -15,7 +15,6 @@ use crate::message::Call;
 use crate::message::hello::Hello;
 use crate::message::support::Support;
 use crate::message::tagged::Encoded;
-use crate::released::to_supported;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use quinn::{Connection, ConnectionError};
@@ -115,12 +114,12 @@ impl Peer {
     /// Starts a call on streams in memory, or else on the connection.
     fn open(
         &self,
-        request: Encoded,
+        mut request: Encoded,
         after: AfterRequest,
         options: CallOptions,
     ) -> BoxFuture<'_, Result<(Items, Replies), CallError>> {
         Box::pin(async move {
-            let request = to_supported(request, &self.support)?;
+            self.support.narrow(&mut request)?;
             let (in_memory, callee) =
                 self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)).unzip();
             let streams = async {
@@ -283,6 +282,11 @@ pub(super) enum Refusal {
     Mismatch { what: &'static str, said: String, certified: String },
     #[error("wrong node: found {found}, expected {wanted}")]
     Other { found: String, wanted: String },
+    #[error(
+        "{name} runs Beam {software:.40}, and this version works only with 0.3.0 and later: \
+         upgrade the cluster and its programs to 0.3.0 first, or stop them and upgrade all at once"
+    )]
+    TooOld { name: String, software: String },
     #[error("invalid handshake: {0}")]
     NoHello(String),
     #[error(
@@ -360,6 +364,16 @@ pub(super) fn check_hello(said: &Hello, certified: &Identity) -> Result<(), Refu
     let mut certified_roles = certified.role_names();
     certified_roles.sort_unstable();
     compare("roles", &roles.join("."), &certified_roles.join("."))
+}
+
+/// Refuses a program before 0.3.0. A node that is held at a lower command format still lists the
+/// calls of that release, and a client of that release lists none of them.
+pub(super) fn check_release(hello: &Hello, support: &Support) -> Result<(), Refusal> {
+    const FORMAT_OF_RELEASE: u16 = 5;
+    if hello.format >= FORMAT_OF_RELEASE || support.has(crate::message::Kind::NodeVitals) {
+        return Ok(());
+    }
+    Err(Refusal::TooOld { name: hello.name.to_string(), software: hello.software.clone() })
 }
 
 /// The error for a lost connection. `Code::Denied` if one side rejected the other, rather than

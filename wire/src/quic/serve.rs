@@ -16,9 +16,8 @@ use crate::message::support::Support;
 use crate::message::tagged::decode_request;
 use crate::message::{Call, Kind, allow};
 use crate::probe::{Bug, is_planted};
-use crate::released::{TranslateReply, Translated, to_current};
 use crate::text::TextTooLong;
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::Serialize;
@@ -45,10 +44,9 @@ pub trait Service: Send + Sync + 'static {
     /// Our hello, which each new connection starts with.
     fn hello(&self) -> Hello;
 
-    /// The calls that it serves. A service that was written for version 0.1.0 goes on getting those
-    /// of that version.
+    /// The calls that it serves.
     fn support(&self) -> Support {
-        Support::of_released(self.hello().format)
+        Support::current()
     }
 
     /// Learns of a call that the peer was not permitted to make.
@@ -135,16 +133,6 @@ impl Incoming {
         &self.grant
     }
 
-    /// The same call as today's kind, if its own has been replaced.
-    pub fn into_current(mut self) -> Result<Incoming, CallError> {
-        if let Some(Translated { request, replies }) = to_current(self.kind, &self.request)? {
-            self.kind = request.kind;
-            self.request = request.bytes();
-            self.writer.translate = replies;
-        }
-        Ok(self)
-    }
-
     /// A copy of the request; none if it is of another kind, or malformed.
     pub fn peek<C: Call>(&self) -> Option<C> {
         Some(self.peek_in_database()?.request)
@@ -199,7 +187,7 @@ impl<C: Call> Handle<C> {
 
     /// As [`Handle::reply`], for a reply that is encoded already.
     pub async fn reply_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
-        self.replies.writer.push_encoded(reply)?;
+        self.replies.writer.get().push_encoded(Tag::Reply, reply);
         self.flush().await
     }
 
@@ -257,32 +245,16 @@ impl<C: Call> ReplyWriter<C> {
 struct Lent {
     writer: Option<FrameWriter>,
     home: Option<oneshot::Sender<FrameWriter>>,
-    translate: Option<TranslateReply>,
 }
 
 impl Lent {
     fn new(writer: FrameWriter) -> (Lent, oneshot::Receiver<FrameWriter>) {
         let (home, returned) = oneshot::channel();
-        (Lent { writer: Some(writer), home: Some(home), translate: None }, returned)
+        (Lent { writer: Some(writer), home: Some(home) }, returned)
     }
 
     fn push<R: Serialize>(&mut self, reply: &R) -> Result<(), CallError> {
-        if self.translate.is_none() {
-            return Ok(self.get().push(Tag::Reply, reply)?);
-        }
-        let mut encoded = BytesMut::new();
-        codec::append(reply, &mut encoded);
-        self.push_encoded(&encoded)
-    }
-
-    fn push_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
-        match &mut self.translate {
-            Some(translate) => translate(reply)?
-                .iter()
-                .for_each(|reply| self.get().push_encoded(Tag::Reply, reply)),
-            None => self.get().push_encoded(Tag::Reply, reply),
-        }
-        Ok(())
+        Ok(self.get().push(Tag::Reply, reply)?)
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<(), CallError>> {

@@ -11,7 +11,7 @@ use super::frame::{
 use super::stream::{Input, Output};
 use crate::env::Env;
 use crate::error::{CallError, Code};
-use crate::released::{TranslateReply, Translated};
+use crate::message::tagged::Encoded;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
@@ -38,16 +38,13 @@ pub struct Replies {
     /// The last frame was received, or an error occurred.
     is_over: bool,
     clock: Deadline,
-    translate: Option<TranslateReply>,
-    /// The further replies into which one was translated.
-    translated: std::vec::IntoIter<Bytes>,
 }
 
 /// Opens a stream, and sends the request.
 pub(super) async fn open(
     env: &Env,
     streams: impl Future<Output = Result<(Output, Input), FrameError>>,
-    Translated { request, replies: translate }: Translated,
+    request: Encoded,
     after: AfterRequest,
     options: CallOptions,
 ) -> Result<(Items, Replies), CallError> {
@@ -62,8 +59,7 @@ pub(super) async fn open(
     let is_long = items.writer.push_open(&header, &request.bytes())? > FRAME_BYTES_MAX;
     drop(request);
     let reader = FrameReader::of_replies(receive);
-    let mut replies =
-        Replies { reader, is_over: false, clock, translate, translated: Default::default() };
+    let mut replies = Replies { reader, is_over: false, clock };
 
     let sending = match after {
         AfterRequest::Items => items.flush(),
@@ -125,19 +121,11 @@ impl Replies {
     }
 
     async fn read(&mut self) -> Result<Option<Bytes>, CallError> {
-        loop {
-            if let Some(reply) = self.translated.next() {
-                return Ok(Some(reply));
-            }
-            match self.clock.within(self.reader.frame()).await??.ok_or(FrameError::Truncated)? {
-                (Tag::Reply, payload) => match &mut self.translate {
-                    Some(translate) => self.translated = translate(&payload)?.into_iter(),
-                    None => return Ok(Some(payload)),
-                },
-                (Tag::Done, payload) => return Ok(frame::read(&payload).map(|()| None)?),
-                (Tag::Error, payload) => return Err(frame::read(&payload)?),
-                (found, _) => return Err(FrameError::Unexpected { found }.into()),
-            }
+        match self.clock.within(self.reader.frame()).await??.ok_or(FrameError::Truncated)? {
+            (Tag::Reply, payload) => Ok(Some(payload)),
+            (Tag::Done, payload) => Ok(frame::read(&payload).map(|()| None)?),
+            (Tag::Error, payload) => Err(frame::read(&payload)?),
+            (found, _) => Err(FrameError::Unexpected { found }.into()),
         }
     }
 

@@ -6,15 +6,16 @@ use beam_certs::{Authority, days};
 use beam_eventually::eventually;
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
-use beam_wire::message::Kind;
 use beam_wire::message::hello::Hello;
-use beam_wire::message::log::{Appended, Entries, LogAppend, LogRead, LogTail};
+use beam_wire::message::log::{Appended, Entries, LogTail, Proposals};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
+use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{
     Endpoint, EndpointOptions, Handle, Incoming, Lane, Peer, Peers, Service, Target, Tls,
 };
 use beam_wire::{CallError, Code, Identity};
 use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -28,14 +29,36 @@ pub fn identity(uri: &str) -> Identity {
     uri.parse().unwrap()
 }
 
+/// A call with items, which only [`Echo`] serves.
+#[derive(Serialize, Deserialize)]
+pub struct Append;
+
+impl Call for Append {
+    const KIND: Kind = Kind::LogAppendMarked;
+    type Item = Proposals;
+    type Reply = Appended;
+}
+
+/// A call with endless replies, which only [`Echo`] serves.
+#[derive(Serialize, Deserialize)]
+pub struct Read {
+    pub from: LogIndex,
+}
+
+impl Call for Read {
+    const KIND: Kind = Kind::LogFollow;
+    type Item = ();
+    type Reply = Entries;
+}
+
 /// Counters of the handlers of one peer.
 #[derive(Default)]
 pub struct Seen {
-    /// Running handlers of `ViewStatus` and `LogRead`.
+    /// Running handlers of `ViewStatus` and `Read`.
     pub running: AtomicU64,
     /// All of them that were started.
     pub started: AtomicU64,
-    /// Errors of items in handlers of `LogAppend`.
+    /// Errors of items in handlers of `Append`.
     pub item_errors: Mutex<Vec<CallError>>,
 }
 
@@ -55,8 +78,8 @@ impl Drop for Running {
     }
 }
 
-/// `LogAppend` returns one index per proposal; `LogRead` replies without end; `LogTail` replies
-/// once; `ViewStatus` and `ApiQuery` hang; `ViewVerdict` panics; others are not implemented.
+/// `Append` returns one index per proposal; `Read` replies without end; `LogTail` replies
+/// once; `ViewStatus` and `ApiEvaluate` hang; `ViewVerdict` panics; others are not implemented.
 pub struct Echo {
     pub identity: Identity,
     pub boot: u64,
@@ -71,8 +94,8 @@ impl Service for Echo {
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let seen = self.seen.clone();
         match call.kind {
-            Kind::LogAppend => Box::pin(async move { append(call.open()?, seen).await }),
-            Kind::LogRead => Box::pin(async move { read(call.open()?, seen).await }),
+            Append::KIND => Box::pin(async move { append(call.open()?, seen).await }),
+            Read::KIND => Box::pin(async move { read(call.open()?, seen).await }),
             Kind::LogTail => {
                 Box::pin(async move { call.open::<LogTail>()?.reply(&version(7)).await })
             }
@@ -81,8 +104,8 @@ impl Service for Echo {
                 let _running = Running::new(&seen);
                 std::future::pending().await
             }),
-            Kind::ApiQuery => Box::pin(async move {
-                let _handle = call.open::<beam_wire::message::api::ApiQuery>()?;
+            Kind::ApiEvaluate => Box::pin(async move {
+                let _handle = call.open::<beam_wire::message::request::ApiEvaluate>()?;
                 let _running = Running::new(&seen);
                 std::future::pending().await
             }),
@@ -97,7 +120,7 @@ impl Service for Echo {
     }
 }
 
-async fn append(mut call: Handle<LogAppend>, seen: Arc<Seen>) -> Result<(), CallError> {
+async fn append(mut call: Handle<Append>, seen: Arc<Seen>) -> Result<(), CallError> {
     let mut next = 1;
     loop {
         let item = match call.item().await {
@@ -115,7 +138,7 @@ async fn append(mut call: Handle<LogAppend>, seen: Arc<Seen>) -> Result<(), Call
     }
 }
 
-async fn read(mut call: Handle<LogRead>, seen: Arc<Seen>) -> Result<(), CallError> {
+async fn read(mut call: Handle<Read>, seen: Arc<Seen>) -> Result<(), CallError> {
     let _running = Running::new(&seen);
     let mut first = call.request.from;
     loop {

@@ -23,11 +23,7 @@ pub fn add(samples: &mut Samples) {
     samples.add("one", report.clone());
     samples.add("one", Period { from: Timestamp(300), to: time });
     samples.add("passed", passed.clone());
-    samples.add("one", LogBackups { archived: Some(version()) });
-    samples.add("one", ApiBackups { archived: None });
-    samples.add("report", LogBackupNote::Report(report.clone()));
-    samples.add("drill", LogBackupNote::Drill(url.clone(), failed));
-    samples.add("forget", LogBackupNote::Forget(url));
+    samples.add("failed", failed);
     let status = BackupStatus { report, age: Duration::from_secs(2), drill: Some(passed) };
     samples.add("one", status.clone());
     samples.add("one", Backups { backups: vec![status.clone()], committed: Some(version()) });

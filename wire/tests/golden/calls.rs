@@ -4,21 +4,20 @@ use super::values::*;
 use super::{Samples, type_name};
 use beam_wire::command::Verdict;
 use beam_wire::message::api::*;
-use beam_wire::message::backup;
 use beam_wire::message::condition::*;
 use beam_wire::message::contain::*;
+use beam_wire::message::fragment::*;
 use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::history;
 use beam_wire::message::log::*;
 use beam_wire::message::metrics::*;
 use beam_wire::message::node::*;
-use beam_wire::message::options::*;
+use beam_wire::message::prefixes::*;
 use beam_wire::message::query::*;
 use beam_wire::message::raft::*;
 use beam_wire::message::request;
 use beam_wire::message::scope::*;
-use beam_wire::message::search;
 use beam_wire::message::view::*;
 use beam_wire::message::{Call, Kind};
 use beam_wire::*;
@@ -49,11 +48,104 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             );
             names::<Greeting>(kind)
         }
-        Kind::ApiEvaluate => names::<request::ApiEvaluate>(kind),
-        Kind::ApiPlan => names::<request::ApiPlan>(kind),
-        Kind::ApiModify => names::<request::ApiModify>(kind),
-        Kind::ViewPartial => names::<request::FragmentRequest>(kind),
-        Kind::ViewEvaluate => names::<request::ViewEvaluate>(kind),
+        Kind::ApiEvaluate => {
+            let shape = Shape::Solutions { variables: vec!["x".into(), "y".into()] };
+            samples.add("head-rows", QueryReply::Head { version: version(), shape });
+            samples.add(
+                "head-ask",
+                QueryReply::Head { version: version(), shape: Shape::Boolean(true) },
+            );
+            samples.add("head-graph", QueryReply::Head { version: version(), shape: Shape::Graph });
+            samples.add("rows", QueryReply::Rows(vec![vec![Some(iri("s")), None]]));
+            samples.add("triples", QueryReply::Triples(vec![[iri("s"), iri("p"), iri("o")]]));
+            samples
+                .add("summary", QueryReply::Summary { facts_fetched: 300, requests: 4, hedges: 1 });
+            samples.add("rows", Shape::Solutions { variables: vec!["x".into()] });
+            samples.add("reads", QueryReply::Reads { fine: vec![1, u64::MAX], coarse: vec![300] });
+            let scope = Scope {
+                dataset: Some(Dataset {
+                    default: vec!["urn:a".into()],
+                    named: vec!["urn:b".into()],
+                }),
+                read: Some(GraphSet { default: true, named: ["urn:a".into()].into() }),
+                write: Some(GraphSet::default()),
+                memory_bytes: Some(70_000),
+            };
+            samples.add("all", scope);
+            names::<request::ApiEvaluate>(kind)
+        }
+        Kind::ApiPlan => {
+            let traffic = vec![Traffic {
+                view: name("view"),
+                datacenter: name("va"),
+                calls: 2,
+                hedges: 1,
+                bytes: 300,
+            }];
+            let (label, time) = ("join".into(), Duration::from_millis(76));
+            let operators = vec![Operator { depth: 1, label, estimate: 2, rows: 3, time, traffic }];
+            samples.add("one", QueryPlan { version: version(), operators });
+            names::<request::ApiPlan>(kind)
+        }
+        Kind::ApiModify => {
+            samples.add("one", Outcome { version: version(), attempts: 2 });
+            let (outcome, effect) = (
+                Outcome { version: version(), attempts: 1 },
+                Effect { inserted: 1, deleted: 300, exact: true },
+            );
+            samples.add("one", effect);
+            samples.add("unknown", CountedOutcome { outcome, effect: None });
+            samples.add("counted", CountedOutcome { outcome, effect: Some(effect) });
+            let receipt = Some(Receipt { key: 300, shelf: 7, text: "x".into() });
+            let condition = Condition { since: version(), reads: vec![300], receipt };
+            samples.add("all", condition);
+            names::<request::ApiModify>(kind)
+        }
+        Kind::ViewPartial => {
+            samples.add("one", super::views::piece());
+            let ids = vec![1; 17].into();
+            samples.add(
+                "one",
+                PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] },
+            );
+            let filters = vec![("o".into(), vec![1; 8].into())];
+            let options = FragmentOptions {
+                space: Space::Object,
+                rechecked: vec!["p".into()],
+                filters,
+                limit: Some(300),
+            };
+            let rows = PieceRows {
+                keys: vec![7],
+                columns: vec![vec![u32::MAX]],
+                counts: vec![300],
+                ..PieceRows::default()
+            };
+            samples.add("one", FragmentRows { rows, are_undecided: true });
+            samples.add("all", options);
+            names::<request::FragmentRequest>(kind)
+        }
+        Kind::ViewEvaluate => {
+            samples.add("result", Wanted::Result);
+            samples.add("plan", Wanted::Plan);
+            samples.add("analysis", Wanted::Analysis);
+            samples.add("working", ResultChunk::Working);
+            samples.add("head", ResultChunk::Head(Shape::Graph));
+            samples.add("rows", ResultChunk::Rows("rows".into()));
+            samples.add("more", ResultChunk::More { cursor: 300 });
+            samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
+            let all = fact::Pattern {
+                subject: None,
+                predicate: None,
+                object: None,
+                graph: fact::GraphPattern::Default,
+            };
+            samples.add(
+                "reads",
+                ResultChunk::Rows(beam_wire::message::request::ReadPatterns(vec![all]).into_rows()),
+            );
+            names::<request::ViewEvaluate>(kind)
+        }
         Kind::NodeSpace => names::<beam_wire::message::space::NodeSpace>(kind),
         Kind::NodeVitals => names::<beam_wire::message::vitals::NodeVitals>(kind),
         Kind::NodeTurn => names::<beam_wire::message::turn::NodeTurn>(kind),
@@ -150,56 +242,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 .add("one", ApiMetricsReply { nodes: vec![node], age: Duration::from_millis(76) });
             names::<ApiMetrics>(kind)
         }
-        Kind::ApiQueryScoped => {
-            let scope = Scope {
-                dataset: Some(Dataset {
-                    default: vec!["urn:a".into()],
-                    named: vec!["urn:b".into()],
-                }),
-                read: Some(GraphSet { default: true, named: ["urn:a".into()].into() }),
-                write: Some(GraphSet::default()),
-                memory_bytes: Some(70_000),
-            };
-            let query =
-                ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
-            samples.add("one", ApiQueryScoped { query, scope });
-            names::<ApiQueryScoped>(kind)
-        }
-        Kind::ApiUpdateScoped => {
-            let update = ApiUpdate {
-                sparql: "CLEAR ALL".into(),
-                base_iri: None,
-                id: transaction(),
-                at_least: None,
-            };
-            samples.add("one", ApiUpdateScoped { update, counted: true, scope: Scope::default() });
-            names::<ApiUpdateScoped>(kind)
-        }
         Kind::NodeKinds => {
             samples.add("one", beam_wire::message::node::NodeKinds);
             samples.add("two", beam_wire::message::node::NodeKindsReply { kinds: vec![1, 300] });
             names::<beam_wire::message::node::NodeKinds>(kind)
-        }
-        Kind::ApiQueryWith => {
-            samples.add("one", query_with());
-            names::<ApiQueryWith>(kind)
-        }
-        Kind::ApiExplainWith => {
-            samples.add("one", ApiExplainWith { query: query_with(), analyze: true });
-            names::<ApiExplainWith>(kind)
-        }
-        Kind::ApiUpdateWith => {
-            let update = ApiUpdate {
-                sparql: "CLEAR ALL".into(),
-                base_iri: None,
-                id: transaction(),
-                at_least: None,
-            };
-            let receipt = Some(Receipt { key: 300, shelf: 7, text: "x".into() });
-            let condition = Some(Condition { since: version(), reads: vec![300], receipt });
-            let ApiQueryWith { scope, options, .. } = query_with();
-            samples.add("one", ApiUpdateWith { update, counted: true, scope, options, condition });
-            names::<ApiUpdateWith>(kind)
         }
         Kind::ApiAddPrefixes => {
             samples.add(
@@ -216,7 +262,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ApiGraph { graph: Some(iri("urn:a")), position: Position::Latest });
             names::<ApiGraph>(kind)
         }
-        Kind::LogAppend => {
+        Kind::LogAppendMarked => {
             samples.add("client", LogAppend { epoch: None, forwarded: false });
             samples.add("forwarded", LogAppend { epoch: Some(Epoch(3)), forwarded: true });
             let first = Proposal { origin: None, body: vec![1, 0, 0, 2, 2].into() };
@@ -226,9 +272,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 "two",
                 Appended { epoch: Epoch(3), indexes: vec![LogIndex(1), LogIndex(300)] },
             );
-            names::<LogAppend>(kind)
-        }
-        Kind::LogAppendMarked => {
             samples.add(
                 "client",
                 LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } },
@@ -236,26 +279,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             let appended = Appended { epoch: Epoch(3), indexes: vec![LogIndex(300)] };
             samples.add("one", AppendedMarked { appended, newest_mark: LogIndex(7) });
             names::<LogAppendMarked>(kind)
-        }
-        Kind::LogRead => {
-            samples
-                .add("follow", LogRead { epoch: Some(Epoch(3)), from: LogIndex(1), follow: true });
-            let data = Entry::Data { origin: origin(), body: vec![1, 0, 0, 2, 2].into() };
-            let entries = vec![Entry::Skip, data];
-            samples.add(
-                "two",
-                Entries { epoch: Epoch(3), committed: LogIndex(9), first: LogIndex(1), entries },
-            );
-            samples.add(
-                "none",
-                Entries {
-                    epoch: Epoch(3),
-                    committed: LogIndex(9),
-                    first: LogIndex(1),
-                    entries: vec![],
-                },
-            );
-            names::<LogRead>(kind)
         }
         Kind::LogTail => {
             samples.add("linearizable", LogTail { linearizable: true, forwarded: false });
@@ -368,6 +391,23 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<LogRecover>(kind)
         }
         Kind::LogFollow => {
+            samples
+                .add("follow", LogRead { epoch: Some(Epoch(3)), from: LogIndex(1), follow: true });
+            let data = Entry::Data { origin: origin(), body: vec![1, 0, 0, 2, 2].into() };
+            let entries = vec![Entry::Skip, data];
+            samples.add(
+                "two",
+                Entries { epoch: Epoch(3), committed: LogIndex(9), first: LogIndex(1), entries },
+            );
+            samples.add(
+                "none",
+                Entries {
+                    epoch: Epoch(3),
+                    committed: LogIndex(9),
+                    first: LogIndex(1),
+                    entries: vec![],
+                },
+            );
             let read = LogRead { epoch: None, from: LogIndex(300), follow: true };
             samples.add("proving", LogFollow { read: read.clone(), place: Some(place()) });
             samples.add("new", LogFollow { read, place: None });
@@ -406,6 +446,17 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiPlace>(kind)
         }
         Kind::ApiWatchFrom => {
+            let inserted = FactChange {
+                inserted: true,
+                fact: [iri("s"), iri("p"), iri("o")],
+                graph: Some(iri("g")),
+            };
+            let deleted = FactChange { inserted: false, graph: None, ..inserted.clone() };
+            samples.add("inserted", inserted.clone());
+            samples.add("deleted", deleted.clone());
+            let changes = vec![deleted, inserted];
+            samples.add("changes", WatchReply::Changes { version: version(), last: true, changes });
+            samples.add("reached", WatchReply::Reached(version()));
             samples.add("one", ApiWatchFrom { place: place() });
             samples
                 .add("reached", Watched { reply: WatchReply::Reached(version()), place: place() });
@@ -420,22 +471,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", LogContact);
             samples.add("in_contact", LogContactReply { in_contact: true });
             names::<LogContact>(kind)
-        }
-        Kind::ApiExplain => {
-            let query =
-                ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
-            samples.add("one", ApiExplain { query, analyze: true });
-            let traffic = vec![Traffic {
-                view: name("view"),
-                datacenter: name("va"),
-                calls: 2,
-                hedges: 1,
-                bytes: 300,
-            }];
-            let (label, time) = ("join".into(), Duration::from_millis(76));
-            let operators = vec![Operator { depth: 1, label, estimate: 2, rows: 3, time, traffic }];
-            samples.add("one", QueryPlan { version: version(), operators });
-            names::<ApiExplain>(kind)
         }
         Kind::ApiQueries => {
             samples.add("one", ApiQueries { cancel: Some(300) });
@@ -499,20 +534,14 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ApiQuarantine);
             names::<ApiQuarantine>(kind)
         }
-        Kind::LogBackups => names::<backup::LogBackups>(kind),
-        Kind::LogBackupNote => names::<backup::LogBackupNote>(kind),
-        Kind::ApiIndexes => names::<search::ApiIndexes>(kind),
         Kind::ApiAllIndexes => names::<beam_wire::message::indexes::ApiAllIndexes>(kind),
         Kind::LogBackupDetails => names::<beam_wire::message::ownership::LogBackupDetails>(kind),
         Kind::LogBackupUpdate => names::<beam_wire::message::ownership::LogBackupUpdate>(kind),
         Kind::ApiBackupDetails => names::<beam_wire::message::ownership::ApiBackupDetails>(kind),
-        Kind::ApiBackups => names::<backup::ApiBackups>(kind),
         Kind::LogClock => names::<LogClock>(kind),
         Kind::LogStamps => names::<LogStamps>(kind),
-        Kind::ApiTransactFor => names::<history::ApiTransactFor>(kind),
         Kind::ApiVersionAt => names::<history::ApiVersionAt>(kind),
         Kind::ApiPast => names::<history::ApiPast>(kind),
-        Kind::ApiHistory => names::<history::ApiHistory>(kind),
         Kind::ApiDifference => names::<history::ApiDifference>(kind),
         Kind::ApiRevert => names::<history::ApiRevert>(kind),
         Kind::ApiHistoryRows => names::<beam_wire::message::loads::ApiHistoryRows>(kind),
@@ -535,89 +564,12 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", LogIndex(5000));
             names::<LogSeal>(kind)
         }
-        Kind::ApiQuery => {
-            let sparql = "ASK {}".to_string();
-            samples.add(
-                "latest",
-                ApiQuery { sparql: sparql.clone(), base_iri: None, position: Position::Latest },
-            );
-            let base_iri = Some("http://example.org/".to_string());
-            samples
-                .add("exact", ApiQuery { sparql, base_iri, position: Position::Exact(version()) });
-            let shape = Shape::Solutions { variables: vec!["x".into(), "y".into()] };
-            samples.add("head-rows", QueryReply::Head { version: version(), shape });
-            samples.add(
-                "head-ask",
-                QueryReply::Head { version: version(), shape: Shape::Boolean(true) },
-            );
-            samples.add("head-graph", QueryReply::Head { version: version(), shape: Shape::Graph });
-            samples.add("rows", QueryReply::Rows(vec![vec![Some(iri("s")), None]]));
-            samples.add("triples", QueryReply::Triples(vec![[iri("s"), iri("p"), iri("o")]]));
-            samples
-                .add("summary", QueryReply::Summary { facts_fetched: 300, requests: 4, hedges: 1 });
-            samples.add("rows", Shape::Solutions { variables: vec!["x".into()] });
-            samples.add("reads", QueryReply::Reads { fine: vec![1, u64::MAX], coarse: vec![300] });
-            names::<ApiQuery>(kind)
-        }
-        Kind::ApiRead => {
-            let (sparql, base_iri) =
-                ("ASK {}".to_string(), Some("http://example.org/".to_string()));
-            samples
-                .add("exact", ApiRead { sparql, base_iri, position: Position::Exact(version()) });
-            names::<ApiRead>(kind)
-        }
-        Kind::ApiWatch => {
-            samples.add("one", ApiWatch { after: version() });
-            let inserted = FactChange {
-                inserted: true,
-                fact: [iri("s"), iri("p"), iri("o")],
-                graph: Some(iri("g")),
-            };
-            let deleted = FactChange { inserted: false, graph: None, ..inserted.clone() };
-            samples.add("inserted", inserted.clone());
-            samples.add("deleted", deleted.clone());
-            let changes = vec![deleted, inserted];
-            samples.add("changes", WatchReply::Changes { version: version(), last: true, changes });
-            samples.add("reached", WatchReply::Reached(version()));
-            names::<ApiWatch>(kind)
-        }
         Kind::ApiCommitted => {
             samples.add("one", ApiCommitted { id: transaction() });
             samples.add("not-yet", CommittedReply { at: version(), committed: None });
             samples
                 .add("committed", CommittedReply { at: version(), committed: Some(LogIndex(300)) });
             names::<ApiCommitted>(kind)
-        }
-        Kind::ApiUpdate => {
-            let at_least = Some(version());
-            samples.add(
-                "one",
-                ApiUpdate {
-                    sparql: "CLEAR ALL".into(),
-                    base_iri: None,
-                    id: transaction(),
-                    at_least,
-                },
-            );
-            samples.add("one", Outcome { version: version(), attempts: 2 });
-            names::<ApiUpdate>(kind)
-        }
-        Kind::ApiUpdateCounted => {
-            let update = ApiUpdate {
-                sparql: "CLEAR ALL".into(),
-                base_iri: None,
-                id: transaction(),
-                at_least: None,
-            };
-            samples.add("one", ApiUpdateCounted { update });
-            let (outcome, effect) = (
-                Outcome { version: version(), attempts: 1 },
-                Effect { inserted: 1, deleted: 300, exact: true },
-            );
-            samples.add("one", effect);
-            samples.add("unknown", CountedOutcome { outcome, effect: None });
-            samples.add("counted", CountedOutcome { outcome, effect: Some(effect) });
-            names::<ApiUpdateCounted>(kind)
         }
         Kind::ApiTransact => {
             samples.add("one", ApiTransact { command: vec![1, 0, 0].into(), wait: true });
@@ -692,19 +644,6 @@ pub fn place() -> Place {
 
 pub fn base() -> Base {
     Base { version: version(), epoch: Epoch(70_001), format: 2 }
-}
-
-fn query_with() -> ApiQueryWith {
-    let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
-    let options = RequestOptions {
-        union_default_graph: Some(false),
-        protects_settings: true,
-        infer: Some(true),
-        purpose: Purpose::Validate,
-        tenant: Some(name("a")),
-        federates: true,
-    };
-    ApiQueryWith { query, scope: Scope::default(), options, in_transaction: true }
 }
 
 pub fn names<C: Call>(kind: Kind) -> [&'static str; 3] {

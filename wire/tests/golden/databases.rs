@@ -4,7 +4,7 @@ use super::values::version;
 use super::{Samples, hex};
 use beam_wire::database::{Catalog, Envelope};
 use beam_wire::message::database::*;
-use beam_wire::message::search::ApiIndexes;
+use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::{DatabaseId, DatabaseName, LogIndex, Position, TransactionId};
 
@@ -23,7 +23,7 @@ pub fn add(samples: &mut Samples) {
     samples.text(
         "DatabaseKey",
         "option",
-        hex(&Encoded::of(&InDatabase::new(name.clone(), ApiIndexes)).bytes()),
+        hex(&Encoded::of(&InDatabase::new(name.clone(), ApiAllIndexes)).bytes()),
     );
 
     let mut catalog = Catalog::default();

@@ -130,7 +130,7 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 81] = [
+    const PARTS: [&str; 74] = [
         "Counters",
         "Packets",
         "Room",
@@ -140,11 +140,9 @@ fn every_type_of_a_message_has_golden_bytes() {
         "DatabaseChange",
         "CutSummary",
         "Validation",
-        "Purpose",
         "Search",
         "TextStatistics",
         "Hit",
-        "FragmentOptions",
         "Span",
         "GraphChoice",
         "Changed",
@@ -156,20 +154,15 @@ fn every_type_of_a_message_has_golden_bytes() {
         "Revert",
         "OnConflict",
         "Reverted",
-        "RequestOptions",
-        "Condition",
         "Receipt",
         "QueryText",
         "Suspect",
         "Incident",
-        "Wanted",
-        "Piece",
         "Traversal",
         "Transition",
         "Operator",
         "Traffic",
         "FileHashes",
-        "Scope",
         "Dataset",
         "GraphSet",
         "Histogram",

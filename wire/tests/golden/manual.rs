@@ -53,7 +53,6 @@ fn row(kind: Kind, sources: &[String], comments: &BTreeMap<String, String>) -> S
         Server::Log => "log",
         Server::View => "view",
         Server::Api(_) => "api",
-        Server::Translated => "translated",
     };
     let mut callers: Vec<&str> = rules.nodes.iter().map(|role| role.as_str()).collect();
     callers.extend(rules.clients.map(|role| role.as_str()));

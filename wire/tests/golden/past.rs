@@ -4,7 +4,7 @@ use super::Samples;
 use super::requests::request;
 use super::values::version;
 use beam_wire::command::{Stamp, Writer};
-use beam_wire::message::api::{ApiTransact, FactChange};
+use beam_wire::message::api::FactChange;
 use beam_wire::message::history::*;
 use beam_wire::message::loads::*;
 use beam_wire::message::log::Place;
@@ -86,8 +86,6 @@ fn of_api_nodes(samples: &mut Samples) {
     let subset = || Subset { graph: Some(iri("x:g")), subject: Some(iri("x:s")) };
     let change =
         || FactChange { inserted: true, fact: ["x:s", "x:p", "x:o"].map(iri), graph: None };
-    let transact = ApiTransact { command: vec![1, 0, 0].into(), wait: true };
-    samples.add("one", ApiTransactFor { transact, user: name("ann") });
     samples.add("one", ApiVersionAt { time: TIME });
     samples.add("one", ApiPast);
     samples

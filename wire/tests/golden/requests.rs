@@ -5,7 +5,6 @@ use super::{Samples, hex, type_name};
 use beam_wire::message::Call;
 use beam_wire::message::api::Outcome;
 use beam_wire::message::condition::Condition;
-use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::history::{ApiHistory, Subset};
 use beam_wire::message::indexes::ViewAllIndexes;
 use beam_wire::message::loads::ApiHistoryRows;
@@ -28,7 +27,6 @@ pub fn add(samples: &mut Samples) {
     let shape = ["urn:s", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.into()));
     samples.add("sparql", body());
     samples.add("validate", QueryBody::Validate(Validation::new(&[shape], Some("urn:g".into()))));
-    samples.add("template", QueryBody::ValidateTemplate("CONSTRUCT {} {}".into()));
     samples.add("axioms", QueryBody::CheckAxioms);
     samples.add("two", Support { calls: [(1, vec![]), (300, vec![1, 2])].into() });
 
@@ -201,19 +199,14 @@ pub fn add(samples: &mut Samples) {
     };
     samples.text("ApiHistoryRows", "splits-loads", hex(&Encoded::of(&rows).bytes()));
 
-    let piece = ViewPieceOf {
-        piece: super::views::piece(),
-        query: super::calls::query_text(),
-        memory_bytes: 300,
-    };
-    let ViewPieceOf { piece, query, memory_bytes } = piece;
+    let (query, memory_bytes) = (super::calls::query_text(), 300);
     let options =
         PartialOptions { centre: Some("v3".into()), is_select: true, ..PartialOptions::default() };
     let wanted = Default::default();
     let mut fragment = FragmentRequest {
         at,
-        range: piece.range,
-        fragment: piece.piece,
+        range: beam_wire::Range::ALL,
+        fragment: super::views::piece(),
         query,
         memory_bytes,
         wanted,

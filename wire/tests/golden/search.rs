@@ -36,10 +36,8 @@ pub fn add(samples: &mut Samples, query: QueryText) {
     );
     samples.add("statistics", SearchReply::Statistics(statistics));
     samples.add("unready", SearchReply::Unready);
-    samples.add("one", ViewIndexes { at: version(), indexes: indexes.into() });
     let progress = IndexProgress { index: indexes[0], rows: 300, missing_rows: 7, bytes: 2 };
     samples.add("one", progress);
-    samples.add("one", ApiIndexes);
     let nodes =
         [Ok(vec![progress]), Err("down".into())].map(|outcome| (Name::new("a").unwrap(), outcome));
     samples.add("one", Indexes { at: version(), nodes: nodes.into() });

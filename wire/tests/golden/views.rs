@@ -5,12 +5,8 @@ use super::calls::*;
 use super::values::*;
 use beam_wire::command::Verdict;
 use beam_wire::message::Kind;
-use beam_wire::message::api::*;
-use beam_wire::message::contain::*;
 use beam_wire::message::fragment::*;
-use beam_wire::message::options::*;
 use beam_wire::message::query::*;
-use beam_wire::message::scope::*;
 use beam_wire::message::search;
 use beam_wire::message::view::*;
 use beam_wire::*;
@@ -19,37 +15,6 @@ use bytes::Bytes;
 /// As [`super::calls::of_kind`].
 pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
     match kind {
-        Kind::ViewQueryWith => {
-            let (sparql, scope, wanted) = ("ASK {}".into(), Scope::default(), Wanted::Result);
-            let query = ViewQuery {
-                at: version(),
-                sparql,
-                base_iri: None,
-                scope,
-                wanted,
-                repeatable: true,
-            };
-            samples.add(
-                "one",
-                ViewQueryWith {
-                    query,
-                    union_default_graph: Some(true),
-                    infer: None,
-                    purpose: Purpose::CheckAxioms,
-                },
-            );
-            names::<ViewQueryWith>(kind)
-        }
-        Kind::ViewTraverseWith => {
-            let traversal =
-                Traversal { graph: TermId::DEFAULT_GRAPH, transitions: vec![], nodes: vec![] };
-            let traverse = ViewTraverse { at: version(), range: Range::ALL, traversal };
-            samples.add(
-                "union",
-                ViewTraverseWith { traverse, graphs: vec![settings::RESERVED.union] },
-            );
-            names::<ViewTraverseWith>(kind)
-        }
         Kind::ViewPlaces => {
             samples.add("one", ViewPlaces);
             let view =
@@ -183,10 +148,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("end", CutChunk::End(summary));
             names::<ViewCut>(kind)
         }
-        Kind::ViewPackedCheckpoint => {
-            samples.add("one", ViewPackedCheckpoint { epoch: Some(Epoch(3)) });
-            names::<ViewPackedCheckpoint>(kind)
-        }
         Kind::ViewBlock => {
             let file = FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }.id();
             let serves = vec![Served { space: Space::Term, range: Range::ALL }];
@@ -194,52 +155,9 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", FileBlock { bytes: "block".into() });
             names::<ViewBlock>(kind)
         }
-        Kind::ViewQuery => {
-            for (case, wanted) in
-                [("result", Wanted::Result), ("plan", Wanted::Plan), ("analysis", Wanted::Analysis)]
-            {
-                let (sparql, scope) = ("ASK {}".into(), Scope::default());
-                samples.add(
-                    case,
-                    ViewQuery {
-                        at: version(),
-                        sparql,
-                        base_iri: None,
-                        scope,
-                        wanted,
-                        repeatable: true,
-                    },
-                );
-            }
-            samples.add("working", ResultChunk::Working);
-            samples.add("head", ResultChunk::Head(Shape::Graph));
-            samples.add("rows", ResultChunk::Rows("rows".into()));
-            samples.add("more", ResultChunk::More { cursor: 300 });
-            samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
-            let all = fact::Pattern {
-                subject: None,
-                predicate: None,
-                object: None,
-                graph: fact::GraphPattern::Default,
-            };
-            samples.add(
-                "reads",
-                ResultChunk::Rows(beam_wire::message::request::ReadPatterns(vec![all]).into_rows()),
-            );
-            names::<ViewQuery>(kind)
-        }
         Kind::ViewNext => {
             samples.add("one", ViewNext { cursor: 300, close: true });
             names::<ViewNext>(kind)
-        }
-        Kind::ViewPiece => {
-            samples.add("one", piece());
-            let ids = vec![1; 17].into();
-            samples.add(
-                "one",
-                PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] },
-            );
-            names::<ViewPiece>(kind)
         }
         Kind::ViewEstimate => {
             let (predicate, graph) = (Some(TermId([1; 17])), fact::GraphPattern::Any);
@@ -283,42 +201,11 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", AdjacencyLists { lists: vec![(0, 1)], ids: vec![3; 34].into() });
             names::<ViewTraverse>(kind)
         }
-        Kind::ViewFragment => {
-            let piece = ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 };
-            let filters = vec![("o".into(), vec![1; 8].into())];
-            let options = FragmentOptions {
-                space: Space::Object,
-                rechecked: vec!["p".into()],
-                filters,
-                limit: Some(300),
-            };
-            samples.add("one", ViewFragment { piece, options });
-            let rows = PieceRows {
-                keys: vec![7],
-                columns: vec![vec![u32::MAX]],
-                counts: vec![300],
-                ..PieceRows::default()
-            };
-            samples.add("one", FragmentRows { rows, are_undecided: true });
-            names::<ViewFragment>(kind)
-        }
-        Kind::ViewLanguages => {
-            samples.add(
-                "one",
-                ViewLanguages { terms: ViewTerms { at: piece().at, ids: vec![TermId([1; 17])] } },
-            );
-            names::<ViewLanguages>(kind)
-        }
         Kind::ViewSample => {
-            let ViewPiece { at, range, .. } = piece();
+            let (at, range) = (version(), Range::ALL);
             samples.add("one", ViewSample { at, range, predicates: vec![TermId([1; 17])] });
             samples.add("one", ObjectSample { objects: vec![TermId([2; 17])] });
             names::<ViewSample>(kind)
-        }
-        Kind::ViewPieceOf => {
-            samples
-                .add("one", ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 });
-            names::<ViewPieceOf>(kind)
         }
         Kind::ViewRules => {
             samples.add("one", ViewRules);
@@ -362,7 +249,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ViewProblems>(kind)
         }
         Kind::ViewSearch => names::<search::ViewSearch>(kind),
-        Kind::ViewIndexes => names::<search::ViewIndexes>(kind),
         Kind::ViewSearchWindows => names::<beam_wire::message::spatial::ViewSearchWindows>(kind),
         Kind::ViewAllIndexes => names::<beam_wire::message::indexes::ViewAllIndexes>(kind),
         Kind::ViewDifference => names::<ViewDifference>(kind),
@@ -421,13 +307,6 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("two", VerdictsChunk { verdicts });
             names::<ViewVerdicts>(kind)
         }
-        Kind::ViewLastFactWrite => {
-            samples.add(
-                "one",
-                ViewLastFactWrite(ViewLastWrite { at: version(), paths: vec![7, 1 << 60] }),
-            );
-            names::<ViewLastFactWrite>(kind)
-        }
         Kind::ViewLastWrite => {
             samples.add("one", ViewLastWrite { at: version(), paths: vec![7, 1 << 60] });
             samples.add(
@@ -440,8 +319,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
     }
 }
 
-pub fn piece() -> ViewPiece {
-    let piece = Piece {
+pub fn piece() -> Piece {
+    Piece {
         sparql: "SELECT * { ?s ?p ?o }".into(),
         default_graphs: vec![TermId::DEFAULT_GRAPH],
         named_graphs: None,
@@ -451,6 +330,5 @@ pub fn piece() -> ViewPiece {
         keys: vec![1; 17].into(),
         returned: vec!["o".into()],
         counted: true,
-    };
-    ViewPiece { at: version(), range: Range::ALL, piece }
+    }
 }

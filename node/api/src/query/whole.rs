@@ -20,7 +20,7 @@ use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{ResultChunk, ViewNext};
 use beam_wire::message::request::{ReadPatterns, ViewEvaluate};
 use beam_wire::message::split::Split;
-use beam_wire::{CallError, Code, Name, Range, Space, Term, codec, released};
+use beam_wire::{CallError, Code, Name, Range, Space, Term, codec};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -35,7 +35,7 @@ pub(super) fn runs_whole_queries(view: &View) -> bool {
     let holds = |space| {
         view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL)
     };
-    released::runs_whole_queries(&view.record.support()) && Space::ALL.into_iter().all(holds)
+    view.supports(Kind::ViewEvaluate) && Space::ALL.into_iter().all(holds)
 }
 
 impl Sources {
@@ -47,12 +47,7 @@ impl Sources {
 
     /// Whether all views take a request with so long a text, and with these bindings.
     pub(crate) fn can_forward(&self, text_bytes: usize, bindings: &[(String, Term)]) -> bool {
-        if bindings.is_empty() {
-            return text_bytes <= FORWARDED_BYTES_MAX;
-        }
-        let knows_bindings = |view: &View| view.record.support().has(Kind::ViewEvaluate);
         text_bytes + codec::encode(&bindings).len() <= FORWARDED_BYTES_MAX
-            && self.fanout.views().table().iter().all(knows_bindings)
     }
 
     pub(crate) fn in_a_view<'a>(

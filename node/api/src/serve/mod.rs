@@ -24,8 +24,8 @@ use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::open::{
     ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, ApiTransactions,
 };
-use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
+use beam_wire::message::prefixes::ApiAddPrefixes;
 use beam_wire::message::query::ApiQueries;
 use beam_wire::message::repairs::ApiRepairs;
 use beam_wire::message::request::{

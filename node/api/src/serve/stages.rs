@@ -7,7 +7,7 @@ use beam_wire::message::api::ApiGraph;
 use beam_wire::message::history::ApiPast;
 use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
-use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::message::prefixes::ApiAddPrefixes;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest,
     VersionRequest, WatchRequest,

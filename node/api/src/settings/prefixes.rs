@@ -2,7 +2,7 @@
 
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
-use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::message::prefixes::ApiAddPrefixes;
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::own::own_statement;
 use beam_wire::settings::{PREFIX, PREFIXES_MAX, SETTINGS_GRAPH, check_prefix};

@@ -283,7 +283,7 @@ impl Question for Rows<'_> {
 
     fn accepts(&self, view: &View) -> bool {
         if self.fragment.options.are_ignorable() {
-            view.supports(Kind::ViewFragment)
+            view.supports(Kind::ViewPartial)
         } else {
             takes_options(view)
         }

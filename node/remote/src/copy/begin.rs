@@ -10,7 +10,6 @@ use beam_segments::Packed;
 use beam_wire::env::Env;
 use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
 use beam_wire::message::view::{CheckpointChunk, Served};
-use beam_wire::released::packs_checkpoints;
 use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;
 use futures::stream::BoxStream;
@@ -136,18 +135,15 @@ pub async fn take_checkpoint<T: CopyDestination>(
     }
 }
 
-/// Asks for a checkpoint. Packed pieces take a fifth of the bytes on the network, but views of
-/// older releases send none.
+/// Asks for a checkpoint. Packed pieces take a fifth of the bytes on the network.
 fn checkpoint_chunks(
     views: &impl Views,
     source: &View,
     deadline: Instant,
 ) -> BoxStream<'static, Result<CheckpointChunk, CallError>> {
-    let is_packed = packs_checkpoints(&source.record.support());
-    let request =
-        CheckpointRequest { epoch: source.status.epoch, options: CheckpointOptions { is_packed } };
-    let chunks = views.call(source, Asking::Copy, request, deadline);
-    if is_packed { chunks.map(|chunk| unpacked(chunk?)).boxed() } else { chunks }
+    let options = CheckpointOptions { is_packed: true };
+    let request = CheckpointRequest { epoch: source.status.epoch, options };
+    views.call(source, Asking::Copy, request, deadline).map(|chunk| unpacked(chunk?)).boxed()
 }
 
 fn unpacked(mut chunk: CheckpointChunk) -> Result<CheckpointChunk, CallError> {

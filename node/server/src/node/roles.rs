@@ -19,7 +19,6 @@ use beam_wire::message::hello::Hello;
 use beam_wire::message::kind::{Server, about};
 use beam_wire::message::metrics::NodeMetricsReply;
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply};
-use beam_wire::message::support::Support;
 use beam_wire::message::vitals::Vitals;
 use beam_wire::quic::{Incoming, PeerInfo, Peers, Service};
 use beam_wire::topology::{self, Topology};
@@ -227,10 +226,6 @@ impl Service for Roles {
         hello
     }
 
-    fn support(&self) -> Support {
-        Support::current()
-    }
-
     fn denied(&self, peer: &PeerInfo, error: &CallError) {
         self.audit.iter().for_each(|file| audit::denied(file, peer, error));
     }
@@ -238,10 +233,9 @@ impl Service for Roles {
     fn serve(&self, call: Incoming) -> Serving {
         let fail = |error| futures::future::ready(Err(error)).boxed();
         let serve = |call| self.dispatch(call).unwrap_or_else(|| fail(self.refusal()));
-        match (call.into_current(), &self.audit) {
-            (Ok(call), Some(file)) => audit::observe(file, call, serve),
-            (Ok(call), None) => serve(call),
-            (Err(error), _) => fail(error),
+        match &self.audit {
+            Some(file) => audit::observe(file, call, serve),
+            None => serve(call),
         }
     }
 }
@@ -277,7 +271,7 @@ impl Roles {
                 .api
                 .as_ref()
                 .map(|api| self.calls.observe(call, |call| api.serve(call))),
-            Server::Client | Server::Translated => None,
+            Server::Client => None,
         }
     }
 

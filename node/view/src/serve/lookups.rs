@@ -183,7 +183,7 @@ impl<S: Send + 'static> Slices<S> {
     }
 }
 
-/// The part of a term that `ViewLanguages` asks for.
+/// The part of a term that the option `languages_only` asks for.
 fn language_of(term: Term) -> Term {
     Term::string(if let Term::LangLiteral { language, .. } = term {
         language

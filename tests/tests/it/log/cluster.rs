@@ -13,7 +13,6 @@ use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::identity::ClientRole;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Entries, Entry, LogInfoReply};
-use beam_wire::message::support::Support;
 use beam_wire::quic::directory::{Directory, DirectoryOptions};
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Peers, Service};
 use beam_wire::topology::{Topology, service_name};
@@ -44,13 +43,9 @@ impl Service for LogService {
         Hello::of(&self.identity, self.boot)
     }
 
-    fn support(&self) -> Support {
-        Support::current()
-    }
-
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         match &*self.role.lock().unwrap() {
-            Some(role) => role.serve(call.into_current().unwrap()),
+            Some(role) => role.serve(call),
             None => Box::pin(async {
                 Err(CallError::later(Code::Unavailable, 100, "the node is starting"))
             }),

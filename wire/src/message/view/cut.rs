@@ -1,8 +1,8 @@
 //! How a new view gets files from views that hold other ranges.
 
-use super::{CheckpointChunk, FileHashes, Served};
+use super::{FileHashes, Served};
 use crate::database::DatabaseId;
-use crate::ids::{Epoch, LogIndex, Version};
+use crate::ids::{LogIndex, Version};
 use crate::settings::IndexDefinition;
 use crate::term::TermId;
 use serde::{Deserialize, Serialize};
@@ -51,14 +51,3 @@ pub struct CutSummary {
 }
 
 call!(ViewCut -> CutChunk);
-
-/// As [`ViewCheckpoint`](super::ViewCheckpoint), but each piece is packed as in a view's files.
-///
-/// `segments/src/pieces.rs` specifies the bytes of a piece.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ViewPackedCheckpoint {
-    /// The epoch that the caller knows, if any.
-    pub epoch: Option<Epoch>,
-}
-
-call!(ViewPackedCheckpoint -> CheckpointChunk);

@@ -11,7 +11,7 @@ use crate::message::hello::{Greeting, Hello, Lane};
 use crate::message::support::Support;
 use crate::message::{Call, Kind};
 use crate::quic::frame::{self, CallHeader, FrameReader, FrameWriter, Tag, TraceContext, reason};
-use crate::quic::peer::{Refusal, certified, check_cluster, check_hello, lost};
+use crate::quic::peer::{Refusal, certified, check_cluster, check_hello, check_release, lost};
 use crate::quic::serve::first_frame;
 use crate::quic::{Peer, PeerInfo};
 use quinn::Connection;
@@ -57,6 +57,7 @@ impl Peers {
             Err(e) => return Err(connection.0.close_reason().map_or(e, |reason| lost(&reason))),
         };
         check_hello(&hello, &certified.identity).map_err(refuse)?;
+        check_release(&hello, &support).map_err(refuse)?;
         let info = PeerInfo {
             identity: certified.identity,
             hello,
@@ -93,9 +94,7 @@ impl Peers {
             Some((Tag::Error, payload)) => return Err(frame::read(&payload)?),
             _ => return Err(CallError::elsewhere(Code::Disconnected, "the peer sent no hello")),
         };
-        let support =
-            read_support(&mut reader).await?.unwrap_or_else(|| Support::of_released(hello.format));
-        Ok((hello, support))
+        Ok((hello, read_support(&mut reader).await?))
     }
 
     /// Accepts a connection. The hello must be its first call.
@@ -128,15 +127,13 @@ impl Peers {
             frame::read(&request).map_err(|e| refuse(Refusal::NoHello(e.to_string())))?;
         check_hello(&greeting.hello, &certified.identity).map_err(refuse)?;
         let support = read_support(&mut reader).await?;
+        check_release(&greeting.hello, &support).map_err(refuse)?;
 
         writer.push(Tag::Reply, &self.inner.service.hello())?;
-        if support.is_some() {
-            writer.push(Tag::Reply, &self.inner.service.support())?;
-        }
+        writer.push(Tag::Reply, &self.inner.service.support())?;
         writer.push_empty(Tag::Done);
         writer.finish().await?;
 
-        let support = support.unwrap_or_else(|| Support::of_released(greeting.hello.format));
         let info = PeerInfo {
             identity: certified.identity,
             hello: greeting.hello,
@@ -158,10 +155,10 @@ fn unmapped(mut address: SocketAddr) -> SocketAddr {
 }
 
 /// Reads the frame after a hello. Further bytes in it are left for later versions.
-async fn read_support(reader: &mut FrameReader) -> Result<Option<Support>, CallError> {
+async fn read_support(reader: &mut FrameReader) -> Result<Support, CallError> {
     match reader.frame().await? {
-        Some((Tag::Item | Tag::Reply, payload)) => Ok(Some(codec::take(&payload)?.0)),
-        _ => Ok(None),
+        Some((Tag::Item | Tag::Reply, payload)) => Ok(codec::take(&payload)?.0),
+        _ => Ok(Support::default()),
     }
 }
 
