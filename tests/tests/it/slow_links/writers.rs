@@ -37,10 +37,10 @@ async fn measure(site: &Site, work: impl Future<Output = Result<()>>) -> Result<
 }
 
 /// Far from the leader, the time of so short a load varies by a quarter with the packets that a
-/// seed loses. So the median counts.
+/// seed loses, from 1.45 to 1.88. So the median counts, and its bound is above that range.
 #[test]
 fn a_load_takes_about_the_time_of_its_bytes() {
-    for datacenter in ["va", "ie"] {
+    for (datacenter, time_max) in [("va", 1.5), ("ie", 1.9)] {
         let (sender, times) = std::sync::mpsc::channel();
         for seed in 1..=3 {
             let sender = sender.clone();
@@ -54,7 +54,10 @@ fn a_load_takes_about_the_time_of_its_bytes() {
         let (mut times, mut slowest): (Vec<_>, Vec<_>) = times.try_iter().unzip();
         times.sort_by(f64::total_cmp);
         slowest.sort();
-        assert!(times[1] < 1.8 && slowest[1] < ms(1500), "{datacenter}: {times:?} {slowest:?}");
+        assert!(
+            times[1] < time_max && slowest[1] < ms(1500),
+            "{datacenter}: {times:?} {slowest:?}"
+        );
     }
 }
 

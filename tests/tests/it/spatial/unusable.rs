@@ -44,8 +44,8 @@ async fn check_queries(admin: &Client) -> Result<()> {
     }
     for conditions in ["?s a :Place .", "MINUS { ?s a :Odd }", "FILTER(?s != :odd)"] {
         for query in queries(conditions) {
-            // A relation comes after these conditions, where MINUS has nothing to take from.
-            if !conditions.starts_with("MINUS") || !query.contains("?s geo:sfWithin") {
+            // Only a pattern can bind the end of a relation before it is compared.
+            if conditions.starts_with("?s a") || !query.contains("?s geo:sfWithin") {
                 finds(admin, &statement(&query), "berlin").await?;
             }
         }
