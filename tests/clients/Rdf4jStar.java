@@ -40,11 +40,21 @@ public class Rdf4jStar {
             "COPY SILENT %g TO :copy",
             "DROP SILENT GRAPH %g");
     /** Beam also returns the links of quoted triples where the predicate is a variable. */
-    static final List<String> QUERIES = List.of(
-            "GRAPH ?g { ?s ?p ?o FILTER(?p != rdf:reifies) }",
-            "GRAPH ?g { << ?s ?p ?o >> ?q ?v }",
-            "GRAPH ?g { ?v ?q << ?s ?p ?o >> }",
-            "GRAPH ?g { << << ?s ?p ?o >> ?r ?w >> ?q ?v }");
+    static final String ALL = "GRAPH ?g { ?s ?p ?o FILTER(?p != rdf:reifies) }";
+    static final String PARTS = " FILTER(rdf:isTriple(?quoted)) BIND(rdf:subject(?quoted) AS ?s)"
+            + " BIND(rdf:predicate(?quoted) AS ?p) BIND(rdf:object(?quoted) AS ?o)";
+    /**
+     * Each pattern for Beam, with an equal one for RDF4J. Its store misses some matches of a quoted pattern, such as the object of a
+     * fact whose subject is quoted, too.
+     */
+    static final List<List<String>> QUERIES = List.of(
+            List.of(ALL, ALL),
+            List.of("GRAPH ?g { << ?s ?p ?o >> ?q ?v }", "GRAPH ?g { ?quoted ?q ?v }" + PARTS),
+            List.of("GRAPH ?g { ?v ?q << ?s ?p ?o >> }", "GRAPH ?g { ?v ?q ?quoted }" + PARTS),
+            List.of(
+                    "GRAPH ?g { << << ?s ?p ?o >> ?r ?w >> ?q ?v }",
+                    "GRAPH ?g { ?outer ?q ?v } BIND(rdf:subject(?outer) AS ?quoted) BIND(rdf:predicate(?outer) AS ?r)"
+                            + " BIND(rdf:object(?outer) AS ?w)" + PARTS));
 
     public static void main(String[] arguments) {
         ((Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME)).setLevel(Level.OFF);
@@ -69,9 +79,10 @@ public class Rdf4jStar {
             updates.add(update);
             beam.prepareUpdate(PREFIX + update).execute();
             own.prepareUpdate(PREFIX + update).execute();
-            for (String query : QUERIES) {
+            for (List<String> pair : QUERIES) {
+                String query = pair.getFirst();
                 List<String> found = rows(beam, query);
-                List<String> expected = rows(own, query);
+                List<String> expected = rows(own, pair.getLast());
                 if (!found.equals(expected)) {
                     System.out.printf("After%n%s%n%s finds%n%s%ninstead of%n%s%n%n", String.join("\n", updates), query, found, expected);
                     return compared;

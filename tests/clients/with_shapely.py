@@ -269,13 +269,14 @@ def measures(random: Random, count: int) -> None:
 
     polygons = [[shapely.Polygon(region(random))] for _ in range(count)]
     compare("metricPerimeter", polygons, lambda polygon: metres_along(list(polygon.exterior.coords)))
-    check(
-        "metricArea",
-        polygons,
-        lambda area, polygon: math.isclose(
-            area, square_metres_in(list(polygon.exterior.coords)), rel_tol=1e-7, abs_tol=0.1
-        ),
-    )
+    check("metricArea", polygons, lambda area, polygon: math.isclose(area, covered(polygon), rel_tol=1e-7, abs_tol=0.1))
+
+
+def covered(polygon: Any) -> float:
+    """The square metres that a ring winds around, also if it crosses itself."""
+    parts = shapely.get_parts(shapely.make_valid(polygon, method="structure", keep_collapsed=False))
+    shells = sum(square_metres_in(list(part.exterior.coords)) for part in parts)
+    return float(shells - sum(square_metres_in(list(hole.coords)) for part in parts for hole in part.interiors))
 
 
 def is_metric_buffer(random: Random, buffer: Any, shape: Any, metres: float) -> bool:

@@ -2,7 +2,7 @@
 
 import unittest
 
-from beam_rdf import BeamWarning
+from beam_rdf import BeamWarning, RequestError
 from harness import new_database
 
 PREFIXES = """PREFIX geo: <http://www.opengis.net/ont/geosparql#>
@@ -28,6 +28,9 @@ class Notices(unittest.TestCase):
             self.assertFalse(db.query(PREFIXES + "ASK { <urn:b> geo:asWKT ?w FILTER(geof:isEmpty(?w)) }"))
 
         update = f"{PREFIXES} INSERT {{ ?s a <urn:Near> }} WHERE {PLACES}"
+        with self.assertRaisesRegex(RequestError, "skip-unusable-geometries"):
+            db.update(update)
+        db.update("INSERT DATA { GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:skip-unusable-geometries> true } }")
         with self.assertWarnsRegex(BeamWarning, SAYS):
             self.assertEqual(db.update(update).inserted, 1)
         with db.transaction() as transaction:
