@@ -292,15 +292,10 @@ impl Client {
                 continue;
             }
             match error.retry {
-                // The node has noticed the deadline first. It does not know how long the request
-                // was given in all.
+                // The node has noticed the deadline first. The call ends as if the client had.
                 Retry::Never if error.code == Code::Deadline && self.request().is_some() => {
-                    return Err(self.refused(
-                        &failures,
-                        running.is_empty(),
-                        node,
-                        self.time_limit(changes),
-                    ));
+                    ending = Some(Box::new((node, error)));
+                    break;
                 }
                 // No further copy is sent while the answers to the others are awaited.
                 _ if !running.is_empty() && changes.any() && may_pass_elsewhere(&error) => {
@@ -336,7 +331,8 @@ impl Client {
                 return Err(self.refused(&failures, true, node, error));
             }
             Some((node, error)) if !error.is_retryable() => {
-                return Err(self.refused(&failures, true, node, self.time_limit(changes)));
+                // The node does not know how long the request was given in all.
+                failures.last = Some(Box::new((node, self.time_limit(changes))));
             }
             Some(timed_out) => failures.last = Some(Box::new(timed_out)),
             None => {}

@@ -171,6 +171,7 @@ fn fault(code: Code) -> CallError {
         Code::WrongEpoch
         | Code::Invalid
         | Code::Conflict
+        | Code::Deadline
         | Code::Denied
         | Code::QueryTooLarge
         | Code::UnknownKind => CallError::never(code, message),

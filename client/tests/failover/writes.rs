@@ -86,6 +86,23 @@ fn with_an_idempotency_key_a_timeout_means_an_unknown_outcome() {
 }
 
 #[test]
+fn a_time_limit_is_the_same_error_if_the_node_notices_it_first() {
+    play(|stage| async move {
+        stage.query().await.unwrap();
+        stage.will("api-va", &[Fails(Code::Deadline); 3]);
+        let query = stage.query().await.unwrap_err();
+        let update = stage.client.update("INSERT DATA {}").await.unwrap_err();
+        for error in [query, update] {
+            assert!(error.is_retryable() && error.is_time_limit(), "{error:?}");
+        }
+
+        let id = TransactionId::new(AT.index, 7);
+        let keyed = stage.client.update_as(id, "INSERT DATA {}").await.unwrap_err();
+        assert!(keyed.may_be_known_later() && keyed.is_time_limit(), "{keyed:?}");
+    });
+}
+
+#[test]
 fn a_transaction_that_is_too_large_is_not_sent() {
     play(|stage| async move {
         stage.query().await.unwrap();

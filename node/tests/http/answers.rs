@@ -90,6 +90,26 @@ fn annotations_stay_with_their_quoted_triples_through_variables() {
 }
 
 #[test]
+fn a_negated_path_of_rdf_star_finds_other_reifiers_or_is_refused() {
+    let home = Home::small();
+    let beam = home.dev();
+    let mark = |path: &str| format!("INSERT {{ ?r :marked 1 }} WHERE {{ ?r {path} ?o }}");
+    let marked = "SELECT ?r { ?r :marked 1 }";
+    update(&beam, "INSERT DATA { :r rdf:reifies <<( :a :p :b )>> }");
+    star_update(&beam, &mark("(!:src)+"));
+    assert_eq!(star_query(&beam, marked), "urn:r");
+
+    star_update(&beam, "DELETE DATA { :r :marked 1 } ; INSERT DATA { << :a :p :b >> :src 1 }");
+    let text = format!("{PREFIXES} {}", mark("!:src"));
+    let refusal =
+        beam.post("/repositories/default/statements", "application/sparql-update", text).send();
+    let message = refusal.unwrap().text().unwrap();
+    assert!(message.contains("Add rdf:reifies to the excluded properties"), "{message}");
+    star_update(&beam, &mark("!(:src|rdf:reifies)"));
+    assert_eq!(star_query(&beam, marked), "");
+}
+
+#[test]
 fn expressions_of_rdf_star_know_quoted_triples() {
     let home = Home::small();
     let beam = home.dev();

@@ -9,7 +9,7 @@ use crate::Result;
 use crate::algebra::rewrite::relations::each_pattern;
 use crate::context::look_up::look_up;
 use crate::context::{Context, Cx, Options};
-use crate::limits::fact_key::pattern;
+use crate::limits::fact_key::{Key, pattern};
 use crate::limits::lock;
 use crate::operators::inference::schema_of;
 use crate::rows::batch::Batch;
@@ -24,6 +24,9 @@ use oxrdf::{NamedNode, Term, Variable};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// A term in a set, with the two keys by which its links are found.
+const TERM_BYTES: usize = 2 * size_of::<TermId>() + 2 * size_of::<Key>();
+
 pub async fn schema_for(cx: Cx<'_>, query: &Query) -> Result<Arc<Schema>> {
     let shared = schema_of(cx, &BTreeSet::new()).await?;
     if !shared.lacks_links {
@@ -36,8 +39,10 @@ pub async fn schema_for(cx: Cx<'_>, query: &Query) -> Result<Arc<Schema>> {
         _ => {}
     });
     let Places { mut named, open, .. } = places;
+    let mut held = cx.resources.memory.hold("its classes and properties");
     for place in &open {
         named.extend(Box::pin(terms_at(cx, place)).await?);
+        held.resize(named.len() * TERM_BYTES)?;
     }
 
     let known = BTreeSet::from_iter(shared.same.iter().flatten());
@@ -143,7 +148,8 @@ impl Places {
     }
 }
 
-/// The terms that the stated facts of the query's graphs have in a place.
+/// The terms that the stated facts of the query's graphs have in a place. They are the rows of a
+/// DISTINCT, so the limit of memory bounds their number.
 async fn terms_at(cx: Cx<'_>, place: &TriplePattern) -> Result<BTreeSet<TermId>> {
     if let Some(reads) = &cx.state.reads {
         let id = |end: &TermPattern| match end {

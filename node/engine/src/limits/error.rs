@@ -22,8 +22,8 @@ pub enum QueryError {
     Unsupported(String),
     /// A spatial function has met a value that it may not skip.
     #[error(
-        "a spatial function cannot use {0}. Correct that value, keep it out with a pattern or a \
-         FILTER, or skip such values with the option or the setting skip-unusable-geometries"
+        "a spatial function cannot use {0}. Correct that value, keep it out with another \
+         pattern, or skip such values with the option or the setting skip-unusable-geometries"
     )]
     Unusable(String),
     /// The query or update exceeds a limit of [`super::Limits`].
