@@ -223,7 +223,7 @@ impl Cluster {
             node: Some(api.clone()),
             datacenter: None,
             role: None,
-            addresses: vec![node.address],
+            addresses: vec![node.address()],
         })
     }
 }

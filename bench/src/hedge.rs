@@ -132,7 +132,8 @@ impl Bench {
         let mut proxies = Vec::new();
         for (name, _) in VIEWS {
             let node = cluster.processes.topology.node(&Name::new(name)?).context("a view")?;
-            proxies.push(Proxy::start(&cluster.env, node.address, node.bind()).await?);
+            let address = node.address.socket().context("an IP address")?;
+            proxies.push(Proxy::start(&cluster.env, address, node.bind()).await?);
         }
         cluster.start().await?;
         Ok(Bench { args, cluster, proxies, relays: vec![] })

@@ -56,7 +56,7 @@ impl Host {
             node: Some(name(wanted)),
             datacenter: None,
             role: None,
-            addresses: vec![to.address],
+            addresses: vec![to.address.into()],
         };
         let before = self.env.now();
         let dialled = self.peers.peer(&target, Lane::Calls).await;

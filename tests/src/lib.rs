@@ -107,7 +107,7 @@ impl SimCluster {
             datacenters.iter().position(|d| d == dc).expect("checked by the topology") as u8 + 1
         };
         for (number, node) in topology.nodes.iter_mut().enumerate() {
-            node.address = address(place(&node.datacenter), 0, number as u8 + 1);
+            node.address = address(place(&node.datacenter), 0, number as u8 + 1).into();
             node.bind = None;
         }
         // Stories have few facts, and should write segments all the same.
@@ -179,7 +179,7 @@ impl SimCluster {
     /// All addresses that nodes and clients of a datacenter can have.
     pub fn addresses(&self, datacenter: &Name) -> Vec<SocketAddr> {
         let clients = (1..=CLIENTS_MAX).map(|n| address(self.place(datacenter), 1, n));
-        self.topology.nodes_in(datacenter).map(|n| n.address).chain(clients).collect()
+        self.topology.nodes_in(datacenter).map(|n| n.bind()).chain(clients).collect()
     }
 
     fn set_links(&self, loss: f64) {
@@ -209,7 +209,8 @@ impl SimCluster {
                 weight: record.weight,
                 port: record.port,
                 target: record.target.clone(),
-                addresses: vec![node.address.ip()],
+                addresses: vec![node.bind().ip()],
+                alias: None,
             });
         }
         for (name, targets) in answers {
@@ -250,7 +251,7 @@ impl SimCluster {
             watch: None,
             memory: None,
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
-            listen: node.address,
+            listen: node.bind(),
             log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_disk::Disk>),
             log_store: log_options(&self.topology, node).store,
             view_directory: self.view_directory(name),

@@ -57,7 +57,7 @@ async fn calls_go_both_ways_on_one_connection() {
     // The log reuses the connection that the api node has opened, also if DNS has another address
     // than its packets.
     let elsewhere = Target {
-        addresses: vec![SocketAddr::from(([127, 0, 0, 2], api.address().port()))],
+        addresses: vec![SocketAddr::from(([127, 0, 0, 2], api.address().port())).into()],
         ..api.target()
     };
     log.until(|| !log.peers.connections().is_empty()).await;
@@ -242,7 +242,8 @@ async fn the_second_address_is_tried_if_the_first_is_another_node() {
     let log = cluster.node(&env.child("log"), ANY, LOG_VA);
     let view = cluster.node(&env.child("view"), ANY, VIEW_OR);
     let api = cluster.node(&env.child("api"), ANY, API_VA);
-    let target = Target { addresses: vec![view.address(), log.address()], ..log.target() };
+    let target =
+        Target { addresses: vec![view.address().into(), log.address().into()], ..log.target() };
     assert_eq!(api.peers.peer(&target, Lane::Calls).await.unwrap().info().identity, log.identity);
 }
 

@@ -119,7 +119,10 @@ fn silent_addresses_hardly_delay_a_connection() {
         let (log, api) = pair(&world, &cluster);
         let silent =
             ["10.0.1.2:7100", "10.0.1.3:7100", "[fd00::1]:7100"].map(|at| at.parse().unwrap());
-        let target = Target { addresses: [&silent[..], &[log.address()]].concat(), ..log.target() };
+        let target = Target {
+            addresses: silent.iter().copied().chain([log.address()]).map(Into::into).collect(),
+            ..log.target()
+        };
         let asked = api.env.now();
         let peer = api.peers.peer(&target, Lane::Calls).await.unwrap();
         assert_eq!(peer.info().identity, log.identity);

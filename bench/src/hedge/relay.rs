@@ -5,10 +5,14 @@ use crate::operator;
 use anyhow::Result;
 use beam_certs::Credentials;
 use beam_wire::env::Env;
+use beam_wire::message::database::ViewDatabases;
 use beam_wire::message::hello::Hello;
-use beam_wire::message::support::Support;
+use beam_wire::message::indexes::ViewAllIndexes;
+use beam_wire::message::query::{ViewEstimate, ViewNext};
+use beam_wire::message::request::{FragmentRequest, TermsRequest, TraverseRequest, ViewEvaluate};
 use beam_wire::message::view::{
-    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewPlaces, ViewStatus, ViewTerms, ViewVerdict,
+    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewSample, ViewScan,
+    ViewStatus, ViewVerdict,
 };
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{
@@ -24,17 +28,6 @@ use std::time::Duration;
 
 /// The delay of a late reply.
 const LATE: Duration = Duration::from_secs(1);
-
-const FORWARDED: [Kind; 8] = [
-    Kind::ViewStatus,
-    Kind::ViewInstances,
-    Kind::ViewPlaces,
-    Kind::ViewLoad,
-    Kind::ViewLookup,
-    Kind::ViewTerms,
-    Kind::ViewVerdict,
-    Kind::ViewCount,
-];
 
 /// A relay in front of one view.
 pub struct Relay {
@@ -58,8 +51,12 @@ impl Relay {
         let hello = Hello::of(&tls.identity, env.random_u64());
         let here = SocketAddr::new(at.ip(), 0);
         let endpoint = Endpoint::open(env, here, tls, EndpointOptions::wan(env.random()).at(here))?;
-        let view =
-            Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![at] };
+        let view = Target {
+            node: Some(view.clone()),
+            datacenter: None,
+            role: None,
+            addresses: vec![at.into()],
+        };
         // No view may ask another for facts.
         let peers = operator::peers(env, certs)?;
         let forwarder = Arc::new(Forwarder {
@@ -90,9 +87,9 @@ impl Forwarder {
         let mut call = call.open::<C>()?;
         let peer = self.peers.peer(&self.view, Lane::Calls).await?;
         let mut passed = peer.call(&call.request, CallOptions { deadline: call.deadline }).await?;
-        let is_asked = matches!(
+        let is_asked = !matches!(
             C::KIND,
-            Kind::ViewLookup | Kind::ViewTerms | Kind::ViewVerdict | Kind::ViewCount
+            Kind::ViewStatus | Kind::ViewInstances | Kind::ViewPlaces | Kind::ViewLoad
         );
         if is_asked
             && self.env.random_below(1_000_000) < self.late_ppm.load(Ordering::Relaxed) as usize
@@ -112,9 +109,19 @@ impl Forwarder {
             Kind::ViewPlaces => self.pass::<ViewPlaces>(call).await,
             Kind::ViewLoad => self.pass::<ViewLoad>(call).await,
             Kind::ViewLookup => self.pass::<ViewLookup>(call).await,
-            Kind::ViewTerms => self.pass::<ViewTerms>(call).await,
+            Kind::ViewTerms => self.pass::<TermsRequest>(call).await,
             Kind::ViewVerdict => self.pass::<ViewVerdict>(call).await,
             Kind::ViewCount => self.pass::<ViewCount>(call).await,
+            Kind::ViewEvaluate => self.pass::<ViewEvaluate>(call).await,
+            Kind::ViewNext => self.pass::<ViewNext>(call).await,
+            Kind::ViewPartial => self.pass::<FragmentRequest>(call).await,
+            Kind::ViewTraverse => self.pass::<TraverseRequest>(call).await,
+            Kind::ViewEstimate => self.pass::<ViewEstimate>(call).await,
+            Kind::ViewSample => self.pass::<ViewSample>(call).await,
+            Kind::ViewScan => self.pass::<ViewScan>(call).await,
+            Kind::ViewMarks => self.pass::<ViewMarks>(call).await,
+            Kind::ViewDatabases => self.pass::<ViewDatabases>(call).await,
+            Kind::ViewAllIndexes => self.pass::<ViewAllIndexes>(call).await,
             other => Err(CallError::never(
                 Code::UnknownKind,
                 format!("the relay does not forward {other:?}"),
@@ -129,11 +136,6 @@ struct Answering(Arc<Forwarder>);
 impl Service for Answering {
     fn hello(&self) -> Hello {
         self.0.hello.clone()
-    }
-
-    /// The relay forwards only look-ups.
-    fn support(&self) -> Support {
-        Support { calls: FORWARDED.map(|kind| (kind as u16, Vec::new())).into() }
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

@@ -179,7 +179,7 @@ impl Nodes {
             node: Some(view.clone()),
             datacenter: None,
             role: None,
-            addresses: vec![node.address],
+            addresses: vec![node.address()],
         };
         let (deadline, certs) = (env.now() + PATIENCE, self.processes.home.certs());
         let mut connections = peers(env, &certs)?;

@@ -113,7 +113,7 @@ impl Site {
     ) -> Result<Site> {
         let options = ClientOptions::of(topology, tls.clone()).prefer(datacenter).timeout(PATIENCE);
         let client = Client::connect(env.clone(), options).await?;
-        let any: IpAddr = match topology.nodes.iter().all(|node| node.address.is_ipv6()) {
+        let any: IpAddr = match topology.nodes.iter().all(|node| node.bind().is_ipv6()) {
             true => Ipv6Addr::UNSPECIFIED.into(),
             false => Ipv4Addr::UNSPECIFIED.into(),
         };

@@ -40,9 +40,6 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
-        match self.ask_any(&ApiBackupDetails { archived: None }).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            known => Ok(known?.backups),
-        }
+        Ok(self.ask_any(&ApiBackupDetails { archived: None }).await?.backups)
     }
 }

@@ -52,7 +52,7 @@ pub struct BulkTransaction {
     /// All its facts once more, while they are so few that they need no part.
     small: Option<Builder>,
     /// The transaction's facts in the shapes graph, up to [`SHAPES_BYTES`]. They travel in the
-    /// commit, because an api node of 0.1.0 refuses shapes in a part.
+    /// commit, because api nodes refuse shapes in a part of one entry.
     shapes: Builder,
     parts: Parts,
 }

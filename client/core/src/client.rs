@@ -498,7 +498,8 @@ fn endpoint_options(env: &Env) -> EndpointOptions {
 
 /// Any local address from which all nodes can be reached: that of IPv6 reaches IPv4, too.
 fn any_address(nodes: &[NodeAddress]) -> SocketAddr {
-    if nodes.iter().flat_map(|n| &n.addresses).any(SocketAddr::is_ipv6) {
+    let mut addresses = nodes.iter().flat_map(|node| &node.addresses);
+    if addresses.any(|address| address.socket().is_none_or(|socket| socket.is_ipv6())) {
         (Ipv6Addr::UNSPECIFIED, 0).into()
     } else {
         (Ipv4Addr::UNSPECIFIED, 0).into()

@@ -53,12 +53,7 @@ impl Client {
         let (named, bounded) = self.bounded(position);
         let request =
             VersionRequest { position: named, options: VersionOptions { bounded, ..options } };
-        let place = match client.ask_any(&request).await {
-            Err(ClientError::NodeTooOld { .. }) => {
-                Place::of(Box::pin(client.query("ASK {}", position)).await?.version())
-            }
-            place => place?,
-        };
+        let place = client.ask_any(&request).await?;
         self.observe_read(position, place.version);
         Ok(place)
     }

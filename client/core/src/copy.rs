@@ -314,14 +314,7 @@ impl Client {
         }
 
         let id = data.id();
-        let filled =
-            data.commit_unvalidated(timeout).await.map_err(|error| match error.code() {
-                Some(Code::TooLarge | Code::QueryTooLarge) => with_consequence(
-                    "api nodes of 0.2.0 cannot copy so much with shapes, so upgrade them",
-                    &error,
-                ),
-                _ => error,
-            })?;
+        let filled = data.commit_unvalidated(timeout).await?;
         if shapes.new.is_empty() {
             return Ok((filled, filled));
         }

@@ -95,7 +95,7 @@ impl Client {
     /// transactions.
     ///
     /// # Errors
-    /// As [`Client::api_load`]; [`ClientError::NodeTooOld`] until an api node runs version 0.3.0.
+    /// As [`Client::api_load`].
     pub async fn size(&self) -> Result<u64, ClientError> {
         self.ask_any(&ApiSize).await
     }
@@ -106,7 +106,7 @@ impl Client {
     /// # Errors
     /// [`crate::ErrorKind::DatabaseExists`] if the name is in use; [`ClientError::Database`] if it
     /// is invalid; [`Code::TooLarge`] if the cluster has 1,000 databases beside `default`;
-    /// [`ClientError::NodeTooOld`] or [`Code::Unsupported`] until all nodes are upgraded; otherwise
+    /// [`Code::Unsupported`] before command format 4; otherwise
     /// as [`Client::update`].
     pub async fn create_database(&self, name: &str) -> Result<Version, ClientError> {
         self.for_one_call().change_database(name.parse()?, DatabaseChange::Create).await
@@ -204,13 +204,6 @@ impl Client {
     /// # Errors
     /// As [`Client::version_of`].
     pub async fn catalog(&self, position: Position) -> Result<Listed, ClientError> {
-        let client = self.for_one_call();
-        match client.ask_catalog(position, None).await {
-            Err(ClientError::NodeTooOld { .. }) => {
-                let version = Box::pin(client.in_default().version_of(position)).await?.version;
-                Ok(Listed { version, databases: vec![catalog::Database::default()] })
-            }
-            listed => listed,
-        }
+        self.for_one_call().ask_catalog(position, None).await
     }
 }

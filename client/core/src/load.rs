@@ -350,9 +350,7 @@ impl Client {
             for (name, facts) in files {
                 let receipt =
                     self.retry_until(deadline, || client.load_receipt(load, &name, facts)).await?;
-                receipt
-                    .into_iter()
-                    .try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
+                batch.insert(receipt, Some(Receipt::graph()))?;
             }
         }
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {

@@ -22,9 +22,8 @@ const DELETED_AT_ONCE: usize = 2048;
 /// [`Client::load_receipt`] to each, and then call [`Client::end_load`].
 #[derive(Debug, Default)]
 pub struct NamedLoad {
-    /// The name of the load, set by its first transaction. The name is `None` if the api nodes do
-    /// not support named loads.
-    id: OnceLock<Option<LoadId>>,
+    /// The name of the load, set by its first transaction.
+    id: OnceLock<LoadId>,
     /// The receipts that may be in the database.
     receipts: Mutex<Vec<[Term; 3]>>,
     /// An interrupted load whose receipts may be there, too.
@@ -41,7 +40,7 @@ impl NamedLoad {
 
     /// Makes it the rest of a load that was interrupted, unless it has a name already.
     pub fn resume(&self, id: LoadId) {
-        self.id.get_or_init(|| Some(id));
+        self.id.get_or_init(|| id);
         *lock(&self.resumed) = Some(id);
     }
 
@@ -56,29 +55,20 @@ impl NamedLoad {
         lock(&self.proof).clone()
     }
 
-    /// Returns the name of the load. Returns none before its first transaction, and if the api
-    /// nodes are of a release that knows no loads.
+    /// Returns the name of the load. Returns none before its first transaction.
     pub fn id(&self) -> Option<LoadId> {
-        self.id.get().copied().flatten()
+        self.id.get().copied()
     }
 }
 
 impl Client {
-    async fn new_load_id(&self) -> Result<Option<LoadId>, ClientError> {
-        let knows_loads = self.anywhere(Kind::ApiFindLoad, Changes::Nothing, |peer, _| {
-            Box::pin(async move { Ok(peer.support().has(Kind::ApiFindLoad)) })
-        });
-        match knows_loads.await {
-            Ok(false) | Err(ClientError::NodeTooOld { .. }) => return Ok(None),
-            other => other?,
-        };
+    async fn new_load_id(&self) -> Result<LoadId, ClientError> {
         let born = self.version_of(Position::Latest).await?.version.index;
-        Ok(Some(LoadId { born, random: self.env().random_u64() as u32 }))
+        Ok(LoadId { born, random: self.env().random_u64() as u32 })
     }
 
     /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts`
-    /// is the number of its facts from `file`. None if the api nodes are of a release that knows no
-    /// loads.
+    /// is the number of its facts from `file`.
     ///
     /// # Errors
     /// As [`Client::version_of`].
@@ -87,18 +77,20 @@ impl Client {
         load: &NamedLoad,
         file: &str,
         facts: u64,
-    ) -> Result<Option<[Term; 3]>, ClientError> {
-        if load.id.get().is_none() {
-            let id = self.new_load_id().await?;
-            load.id.get_or_init(|| id);
-        }
-        let Some(id) = load.id() else { return Ok(None) };
+    ) -> Result<[Term; 3], ClientError> {
+        let id = match load.id() {
+            Some(id) => id,
+            None => {
+                let new = self.new_load_id().await?;
+                *load.id.get_or_init(|| new)
+            }
+        };
 
         let receipt =
             LoadReceipt { load: id, nonce: self.env().random_u64(), facts, file: file.into() };
         let fact = receipt.to_fact(Receipt::shelf_at(self.env().unix_time()));
         lock(&load.receipts).push(fact.clone());
-        Ok(Some(fact))
+        Ok(fact)
     }
 
     /// Deletes the receipts that a load has written so far, which only the history needs. The load

@@ -73,7 +73,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Refused`] with [`Code::Overloaded`] if the user has too many open
-    /// transactions; [`ClientError::NodeTooOld`]; [`ClientError::Unavailable`] if no api node
+    /// transactions; [`ClientError::Unavailable`] if no api node
     /// answers within the timeout.
     pub async fn begin(&self) -> Result<OpenTransaction, ClientError> {
         self.begin_with(BeginOptions::default()).await
@@ -116,15 +116,7 @@ impl Client {
     async fn responsive_node(&self) -> Result<Peer, ClientError> {
         let request = &self.in_database(ApiVersion { position: Position::Recent })?;
         let asking = self.anywhere(Kind::ApiBegin, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move {
-                if !peer.support().has(Kind::ApiBegin) {
-                    return Err(CallError::never(
-                        Code::UnknownKind,
-                        "its release has no open transactions",
-                    ));
-                }
-                peer.ask(request, deadline).await.map(|_| peer.clone())
-            })
+            Box::pin(async move { peer.ask(request, deadline).await.map(|_| peer.clone()) })
         });
         asking.await
     }
@@ -239,8 +231,7 @@ impl OpenTransaction {
     }
 
     /// Fails as a commit would if the shapes refuse the changes so far. It finds no conflict, and
-    /// does not judge a transaction whose inserts have gone ahead into the log. An api node of
-    /// release 0.2.0 checks nothing.
+    /// does not judge a transaction whose inserts have gone ahead into the log.
     ///
     /// # Errors
     /// [`ClientError::Violation`], or as [`OpenTransaction::update_statement`].

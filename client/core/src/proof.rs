@@ -190,13 +190,7 @@ impl Client {
     /// [`ClientError::EpochChanged`] if the log has another entry there, or ends before it.
     pub async fn prove_place(&self, place: Place) -> Result<Place, ClientError> {
         let asking = self.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move {
-                match peer.ask(&ApiPlace { place }, deadline).await {
-                    // An api node of an older release.
-                    Err(error) if error.code == Code::UnknownKind => Ok(place),
-                    reply => reply,
-                }
-            })
+            Box::pin(async move { peer.ask(&ApiPlace { place }, deadline).await })
         });
         Box::pin(asking).await
     }

@@ -54,8 +54,7 @@ impl Client {
     /// As [`Client::query`], with a base IRI, a dataset, restrictions or options.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope or reads the union, and
-    /// no api node supports that.
+    /// As [`Client::query`].
     pub async fn query_statement(
         &self,
         statement: &Statement,
@@ -76,7 +75,7 @@ impl Client {
     /// graph. The timeout is for all of them: see [`Client::within`].
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
+    /// As [`Client::query`].
     pub async fn graph(
         &self,
         graph: Option<&Term>,
@@ -159,7 +158,7 @@ impl Client {
     /// The plan of a query, with estimates. The query is not run.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
+    /// As [`Client::query`].
     pub async fn explain(
         &self,
         sparql: &str,
@@ -236,8 +235,7 @@ impl Client {
     /// the node that answered.
     ///
     /// # Errors
-    /// [`ClientError::Unavailable`] if no api node answers within the timeout;
-    /// [`ClientError::NodeTooOld`] if none supports the call.
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn api_load(&self) -> Result<(Name, ApiLoadReply), ClientError> {
         let ask = |peer: Peer, deadline| -> BoxFuture<'_, _> {
             Box::pin(async move {
@@ -248,27 +246,20 @@ impl Client {
     }
 
     /// What each node has observed of its disks, its links and its process. Nodes that do not
-    /// respond are missing, and so are those of a release without such reports.
+    /// respond are missing.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
-        match self.ask_any(&ApiVitals).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            reply => Ok(reply?.nodes),
-        }
+        Ok(self.ask_any(&ApiVitals).await?.nodes)
     }
 
-    /// What the cluster has done by itself. It is empty if the nodes are of a release without that
-    /// record.
+    /// What the cluster has done by itself.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn repairs(&self) -> Result<Repairs, ClientError> {
-        match self.ask_any(&ApiRepairs).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
-            reply => reply,
-        }
+        self.ask_any(&ApiRepairs).await
     }
 
     /// The age of the oldest write that a standby may lack. Other clusters return none.
@@ -282,21 +273,17 @@ impl Client {
     /// Succeeds if such a request would be served now.
     ///
     /// # Errors
-    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports
-    /// the check.
+    /// The errors that the request would get.
     pub async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
         self.ask_any(&request).await
     }
 
     /// What each node knows of its topology file and of certificates. Nodes that do not respond are
-    /// missing, and so are those of a release without such reports.
+    /// missing.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
-        match self.ask_any(&NodeConfig::All).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            reply => Ok(reply?.reports),
-        }
+        Ok(self.ask_any(&NodeConfig::All).await?.reports)
     }
 }

@@ -157,20 +157,8 @@ impl Client {
         counted: bool,
     ) -> Result<UpdateReport, ClientError> {
         let copies = Copies::default();
-        let mut request = self.as_update(statement, key.id(), at_least, counted);
-        let reply = match self.send_update(&request, &copies).await {
-            // If no api node knows these options, the cluster has neither settings to protect nor
-            // servers to call.
-            Err(ClientError::NodeTooOld { .. })
-                if request.options.protects_settings || request.options.federates =>
-            {
-                request.options.protects_settings = false;
-                request.options.federates = false;
-                self.send_update(&request, &copies).await?
-            }
-            updated => updated?,
-        };
-        let UpdateReport { outcome, effect, notice } = reply;
+        let request = self.as_update(statement, key.id(), at_least, counted);
+        let UpdateReport { outcome, effect, notice } = self.send_update(&request, &copies).await?;
         self.observe(outcome.version);
         if outcome.attempts > 0 {
             let version = match key {

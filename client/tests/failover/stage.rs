@@ -253,6 +253,7 @@ impl Stage {
                 port: 7100,
                 target: format!("{node}.{datacenter}.beam.test"),
                 addresses: vec![address.ip()],
+                alias: None,
             };
             let answer = SrvAnswer { targets: vec![target], ttl: Duration::from_secs(60) };
             world.dns().set(&format!("_beam-api._udp.{datacenter}.beam.test"), Ok(answer));

@@ -178,13 +178,6 @@ class Bindings(unittest.TestCase):
         for bound in (node, rdflib.BNode(node[2:])):
             self.assertEqual(db.query("SELECT ?n { ?s <urn:n> ?n }", {"s": bound}).scalar(), 2)
 
-    def test_a_gateway_that_would_ignore_them_gets_none(self) -> None:
-        old = Proxy(self, usually=lambda _: response(404, {}))
-        delete = ("DELETE WHERE { ?s ?p ?o }", {"s": new_iri()})
-        self.assertRaisesRegex(beam_rdf.ProtocolError, "upgrade", beam_rdf.connect(old.url).update, *delete)
-        self.assertEqual(beam_rdf.connect([old.url, database().url]).update(*delete).deleted, 0)
-        self.assertEqual([exchange.target for exchange in old.seen], ["/protocol"] * 2)
-
     def test_nothing_is_sent_for_what_is_no_term(self) -> None:
         proxy = Proxy(self)
         db = beam_rdf.connect(proxy.url)

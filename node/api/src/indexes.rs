@@ -63,7 +63,7 @@ impl Announcer {
         deadline: Instant,
     ) -> Result<AllIndexes, CallError> {
         let indexes = sources.at(at, deadline).indexes(true).await?;
-        let request = ViewAllIndexes { at, indexes, options: Default::default() };
+        let request = ViewAllIndexes { at, indexes };
         let nodes =
             BTreeSet::from_iter(sources.views.all().into_iter().map(|(address, _)| address.node));
         let answers =
@@ -80,9 +80,7 @@ impl Announcer {
         let views = sources.fanout.views();
         let view = views.find(node).ok_or("it does not answer")?;
         if !has_indexes(&view) {
-            return Err("it runs an older release, or holds different ranges of the three \
-                        spaces, so searches scan"
-                .into());
+            return Err("it holds different ranges of the three spaces, so searches scan".into());
         }
         let deadline = self.env.now() + TIMEOUT;
         let replies = views.call(&view, Asking::Count, request, deadline);

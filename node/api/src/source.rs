@@ -70,7 +70,6 @@ impl Sources {
             terms,
             estimates,
             at,
-            runs_fragments: fanout.all_support(Kind::ViewPartial),
             deadline,
             memory_bytes_max: limits.memory_bytes_max,
             tally: Tally::default(),

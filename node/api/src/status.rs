@@ -53,10 +53,7 @@ impl Status {
     pub(crate) async fn repairs(&self) -> Result<Repairs, CallError> {
         let Exchanged { mut repairs, answers, shortfall } =
             self.log.exchange_repairs(Repairs::default()).await;
-        // A standby and the log nodes of an earlier release keep no record.
-        let keeps_none = |error: &CallError| {
-            error.code == Code::UnknownKind || error.is(&beam_wire::Problem::Standby)
-        };
+        let keeps_none = |error: &CallError| error.is(&beam_wire::Problem::Standby);
         if let Some(error) = shortfall.filter(|error| answers == 0 && !keeps_none(error)) {
             return Err(CallError::elsewhere(
                 Code::Unavailable,

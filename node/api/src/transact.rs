@@ -63,7 +63,7 @@ pub(crate) async fn transact(
         }
         Checked::Part(id, settings, growth) => {
             let growth = growth.unwrap_or(of_pieces);
-            writes.authorize(settings, sender).await?;
+            settings.authorize(sender)?;
             writes.charge_parts(id, sender);
             let recent = writes.versions.recent(deadline).await?;
             check_id(writes, id, recent)?;

@@ -245,7 +245,6 @@ pub mod tests {
         let parse = |line: &str| {
             Arguments::try_parse_from(line.split(' ')).map(|arguments| arguments.command)
         };
-        assert!(matches!(parse("beam log discard 7"), Ok(Command::Log(_))));
         assert!(matches!(parse("beam topology check other.toml"), Ok(Command::Topology(_))));
     }
 

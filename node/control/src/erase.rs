@@ -93,10 +93,8 @@ async fn latest_catalog(
     }
 
     let table = views.table();
-    // Views of earlier releases know only `default`. A forced upgrade stops them, and erasing then
-    // fails at them.
-    let knowing = table.iter().filter(|view| view.supports(Kind::ViewDatabases));
-    let Some(view) = knowing.max_by_key(|view| (view.status.state.answers(), view.status.applied))
+    let Some(view) =
+        table.iter().max_by_key(|view| (view.status.state.answers(), view.status.applied))
     else {
         return Ok(Catalog::default());
     };
@@ -277,10 +275,7 @@ fn no_reply() -> CallError {
 }
 
 fn failed_at(node: &Name, why: CallError) -> CallError {
-    let remedy = match why.code {
-        Code::UnknownKind => "Upgrade that node",
-        _ => "Wait until `beam status` shows that node as healthy, or remove it",
-    };
+    let remedy = "Wait until `beam status` shows that node as healthy, or remove it";
     CallError {
         message: format!(
             "erasing is not complete: {node}: {}. {remedy}, and erase again",

@@ -72,17 +72,13 @@ impl Fanout {
     }
 
     /// The catalog of a version; with a name, only `default` and the databases that have had that
-    /// name. While no view knows the call, there is only `default`.
+    /// name.
     pub async fn databases(
         &self,
         at: Version,
         name: Option<DatabaseName>,
         deadline: Instant,
     ) -> Result<Databases, CallError> {
-        if predates_databases(&self.views.table(), at) {
-            let written = vec![(DatabaseId::DEFAULT, at.index)];
-            return Ok(Databases { catalog: Catalog::default(), written, oldest: Vec::new() });
-        }
         let question = CatalogAt { request: ViewDatabases { at, name }, space: None };
         let answer = self.ask(&question, deadline, &Tally::default()).await?.found.pop();
         answer.ok_or_else(|| CallError::elsewhere(Code::Internal, "the view returned no catalog"))
@@ -97,28 +93,12 @@ impl Fanout {
         name: &DatabaseName,
         deadline: Instant,
     ) -> Result<Option<LogIndex>, CallError> {
-        if !self.all_support(Kind::ViewDatabases) {
-            return Ok(None);
-        }
         let request = ViewDatabases { at, name: Some(name.clone()) };
         let question = CatalogAt { request, space: Some(Space::Subject) };
         let answers = self.ask(&question, deadline, &Tally::default()).await?.found;
         let all = answers.into_iter().flat_map(|answer| answer.oldest);
         Ok(all.filter(|(id, _)| *id == self.database()).map(|(_, oldest)| oldest).max())
     }
-}
-
-/// Whether only views of older releases could answer for a version. These stop before the first
-/// entry that could create a database.
-fn predates_databases(table: &[View], at: Version) -> bool {
-    let (new, old): (Vec<&View>, Vec<&View>) =
-        table.iter().partition(|view| view.supports(Kind::ViewDatabases));
-    let has_applied =
-        |view: &&View| view.status.epoch == Some(at.epoch) && view.status.applied >= at.index;
-    if new.is_empty() {
-        return !old.is_empty();
-    }
-    !new.iter().any(|view| view.status.state.answers()) && old.iter().any(has_applied)
 }
 
 /// Views whose calls name a database.
@@ -168,10 +148,6 @@ impl Question for CatalogAt {
             space: self.space,
             wanted: &[Range::ALL],
         }
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewDatabases)
     }
 
     fn request(&self, _: Range) -> ViewDatabases {

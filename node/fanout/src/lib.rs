@@ -79,7 +79,7 @@ pub trait Question: Send + Sync {
     }
     /// Whether a view that is asked for all its ranges gets one request, and not one for each
     /// range.
-    fn joins_ranges(&self, _view: &View) -> bool {
+    fn joins_ranges(&self) -> bool {
         false
     }
     /// The request for all ranges of a view that [gets one](Question::joins_ranges).
@@ -189,11 +189,6 @@ impl Fanout {
     /// The views that it asks. Calls to them name its database.
     pub fn views(&self) -> &Arc<dyn Views> {
         &self.views
-    }
-
-    /// Whether all views know a kind of call.
-    pub fn all_support(&self, kind: Kind) -> bool {
-        self.views.table().iter().all(|view| view.supports(kind))
     }
 
     /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so

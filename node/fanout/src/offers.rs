@@ -28,11 +28,10 @@ impl Asked<'_> {
         let offers: Vec<Offer> =
             allowed.flat_map(|v| self.offers(v, ejector.is_ejected(&v.node))).collect();
         let mut below = |n| self.fanout.env.random_below(n);
-        let mut joining = table
+        let joining = table
             .iter()
-            .filter(|view| view.status.serves.len() > Space::ALL.len())
+            .filter(|view| self.q.joins_ranges() && view.status.serves.len() > Space::ALL.len())
             .collect::<Vec<_>>();
-        joining.retain(|view| self.q.joins_ranges(view));
 
         // A view that has one of its ranges gets the others, too, so that its parts can be joined.
         let mut chosen: Vec<Name> = Vec::new();

@@ -22,11 +22,6 @@ const KEPT_FROM_WITHIN: Duration = Duration::from_secs(1);
 pub type ChangePages<'a> = BoxStream<'a, Result<Vec<Changed>, CallError>>;
 
 impl Fanout {
-    /// Whether all views answer these questions. Those of older releases do not.
-    pub fn knows_past(&self) -> bool {
-        self.all_support(Kind::ViewDifference)
-    }
-
     /// The facts that only one end of a span has: the inserted ones, the deleted ones, or both.
     /// Each page may take `idle`.
     pub fn difference(
@@ -98,9 +93,7 @@ impl Fanout {
     /// no entry has a time. While no view can tell, that is the very first.
     pub async fn kept_from(&self, keep: Option<Duration>) -> Option<LogIndex> {
         let table = self.views.table();
-        let keep = keep.filter(|_| {
-            table.is_empty() || table.iter().any(|view| view.supports(Kind::ViewDifference))
-        })?;
+        let keep = keep?;
         let Ok(at) = position::covered(table.iter()) else { return Some(LogIndex(0)) };
         match self
             .marks(at, MarkKey::AgeMs(keep.as_millis() as u64), self.env.now() + KEPT_FROM_WITHIN)
@@ -168,10 +161,6 @@ impl Question for ViewMarks {
 
     fn topic(&self) -> Topic<'_> {
         Topic { asking: Asking::Verdict, at: self.at, space: None, wanted: &[Range::ALL] }
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewDifference)
     }
 
     fn request(&self, _: Range) -> ViewMarks {

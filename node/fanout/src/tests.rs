@@ -268,7 +268,6 @@ impl Asker {
             deadline,
             memory_bytes_max: beam_engine::MEMORY_BYTES,
             tally: Tally::default(),
-            runs_fragments: false,
             exposure: None,
             harmless: &self.harmless,
         }

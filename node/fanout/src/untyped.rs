@@ -16,7 +16,7 @@ pub(crate) trait AnyQuestion: Sync {
     fn exposure(&self) -> Option<&Exposure>;
     fn is_harmless(&self) -> bool;
     fn prefers(&self) -> Option<&Name>;
-    fn joins_ranges(&self, view: &View) -> bool;
+    fn joins_ranges(&self) -> bool;
     /// The request for one range, or for `all_ranges` of a view unless that is empty.
     fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_>;
 }
@@ -57,8 +57,8 @@ impl<Q: Question> AnyQuestion for Q {
         Question::prefers(self)
     }
 
-    fn joins_ranges(&self, view: &View) -> bool {
-        Question::joins_ranges(self, view)
+    fn joins_ranges(&self) -> bool {
+        Question::joins_ranges(self)
     }
 
     fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_> {

@@ -84,28 +84,13 @@ impl Health {
         }
         access.check()?;
         let asking = async {
-            self.ask(request).await.map_err(|error| {
+            self.client.check_ready(request).await.map_err(|error| {
                 tracing::debug!("the health check failed: {error}");
                 Problem::of_code(Code::Unavailable, format!("{failure}: run `beam status`"))
             })
         };
         last.get(env, asking).await?;
         Ok(passed())
-    }
-
-    async fn ask(&self, request: ApiReady) -> Result<(), ClientError> {
-        let position = match (self.client.check_ready(request.clone()).await, request) {
-            // Api nodes of earlier releases can only name a version.
-            (Err(ClientError::NodeTooOld { .. }), ApiReady::Read(position)) => position,
-            (checked, _) => return checked,
-        };
-        match self.client.version_of(position).await {
-            // The gateway's certificate need not include `default`.
-            Err(error) if error.code() == Some(Code::NoDatabase) => {
-                self.client.database_list(position).await.map(drop)
-            }
-            read => read.map(drop),
-        }
     }
 }
 

@@ -165,11 +165,9 @@ impl Bulk for NamedBulk<'_> {
 
     async fn commit(mut self, files: &[ReadFile]) -> Result<Summary> {
         for ReadFile { name, facts, .. } in files {
-            if let Some(receipt) =
-                self.client.load_receipt(self.load, &name_in_history(name), *facts).await?
-            {
-                self.transaction.insert(receipt, Some(Receipt::graph())).await?;
-            }
+            let receipt =
+                self.client.load_receipt(self.load, &name_in_history(name), *facts).await?;
+            self.transaction.insert(receipt, Some(Receipt::graph())).await?;
         }
         let version = self.transaction.commit().await?;
         Ok(Summary { version: Some(version), graphs: self.graphs, ..Summary::default() })

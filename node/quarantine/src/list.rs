@@ -211,7 +211,7 @@ impl Quarantine {
                 self.stop_waiting();
                 true
             }
-            // An older release, or a tool that uses the certificate of a node.
+            // A tool that uses the certificate of a node.
             Err(error) if error.code == Code::UnknownKind => true,
             Err(error) => {
                 tracing::debug!(

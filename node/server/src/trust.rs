@@ -203,7 +203,7 @@ impl Trust {
                     Ok(list) => self.revoke(&list).await,
                     Err(why) => Err(anyhow::anyhow!("{why}")),
                 },
-                // An older version, or a tool that uses the certificate of a node.
+                // A tool that uses the certificate of a node.
                 Err(e) if e.code == Code::UnknownKind => Ok(()),
                 Err(e) => {
                     tracing::debug!("{name} has not received the revocations yet: {e}");

@@ -1,8 +1,7 @@
 //! The meaning that another store gives a text.
 //!
 //! A gateway puts a mark before the text, so that no call needs an option for it. The mark is valid
-//! SPARQL: an api node of release 0.2.0 reads it as declarations, and keeps Beam's meaning. The
-//! places in errors are counted from its end.
+//! SPARQL. The places in errors are counted from its end.
 
 use crate::tokens::{Kind, tokens};
 use std::borrow::Cow;

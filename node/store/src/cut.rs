@@ -10,7 +10,6 @@ use super::download::Download;
 use super::files::{Cancelled, Content, Held, StoredFile};
 use super::frequent::local_pairs;
 use super::held::HeldRanges;
-use super::indexes::IndexKind;
 use super::layer::Layer;
 use super::snapshot::Snapshot;
 use super::state::State;
@@ -208,11 +207,7 @@ impl Store {
     /// it serves.
     fn indexed_layers(&self, segments: Vec<Held<Segment>>, summary: &CutSummary) -> Result<State> {
         // Any definitions that the view hears of later replace these.
-        self.define_indexes(
-            Version { epoch: Epoch(0), index: LogIndex(0) },
-            &IndexKind::ALL,
-            &summary.indexes,
-        );
+        self.define_indexes(Version { epoch: Epoch(0), index: LogIndex(0) }, &summary.indexes);
         let layer = |segment| Layer { lends: true, ..Layer::new(self.new_layer_number(), segment) };
         let layers = Vec::from_iter(segments.into_iter().map(layer));
 

@@ -108,7 +108,7 @@ pub use graph_counts::GraphCounts;
 pub use held::HeldRanges;
 pub use identity::Identity;
 pub use image::Image;
-pub use indexes::{BoxPart, BoxParts, Group, IndexKind, Readable, Summary, TextPart};
+pub use indexes::{BoxPart, BoxParts, Group, Readable, Summary, TextPart};
 pub use jobs::{FinishedJob, Job, PruneStep, Pruning};
 pub use layer::Layer;
 pub use open::{IMAGE_LAYOUTS, LAYOUT};

@@ -64,7 +64,7 @@ fn an_empty_folder_becomes_a_healthy_database_that_loads_each_file_once() {
     succeeds(&home.run(&["config", "set", "union-default-graph", "false"]));
     server.kill().unwrap();
     fails(&home.run(&["query", "ASK {}", "--timeout", "0.1"]), 4, &["start it with `beam serve`"]);
-    let _taken = UdpSocket::bind(Topology::load(&file).unwrap().nodes[0].address).unwrap();
+    let _taken = UdpSocket::bind(Topology::load(&file).unwrap().nodes[0].bind()).unwrap();
     write(&home, "b.nt", "_:b <urn:p> \"4\" .\n");
     let mut server = serve(&home, &["a.trig", "b.nt"]);
     assert!(server.output().contains("has another one now"), "{server}");

@@ -112,7 +112,7 @@ fn home_with_host_names() -> Home {
     topology.zone = "beam.invalid".into();
     for node in &mut topology.nodes {
         let port = free_address().unwrap().port();
-        node.address = SocketAddr::from(&Address::Host { name: "localhost".into(), port });
+        node.address = Address::Host { name: "localhost".into(), port };
     }
     let home = Home(beam_testbed::Home::new(BEAM, &topology).unwrap());
     let text =
@@ -136,7 +136,7 @@ fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
     let (_never_read, stderr) = std::io::pipe().unwrap();
     let mut command = home.command(&format!("http --listen {address}"));
     let _gateway =
-        Process::spawn_into(command.env("BEAM_LOG", "beam_gateway=debug"), stderr).unwrap();
+        Process::spawn_into(command.env("BEAM_LOG", "beam_node::http=debug"), stderr).unwrap();
 
     // Each request logs a line, and a pipe holds 64 KiB.
     let client = plain_http().no_proxy().timeout(Duration::from_secs(20)).build().unwrap();

@@ -103,7 +103,7 @@ impl TopologyBuilder {
     pub fn build_on_loopback(mut self) -> Result<Topology> {
         self.0.dns.servers = vec![free_address()?];
         for node in &mut self.0.nodes {
-            node.address = free_address()?;
+            node.address = free_address()?.into();
         }
         Ok(self.0)
     }
@@ -193,7 +193,7 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     }
     for node @ Node { name, datacenter, roles, serves, address, bind } in nodes {
         writeln!(text, "[[node]]\nname = \"{name}\"\ndatacenter = \"{datacenter}\"")?;
-        writeln!(text, "roles = {}\naddress = \"{}\"", list(roles), Address::from(*address))?;
+        writeln!(text, "roles = {}\naddress = \"{address}\"", list(roles))?;
         text += &optional("bind", bind.map(quoted));
         text += &optional("spare", node.is_spare().then_some(true));
         if !serves.is_empty() {

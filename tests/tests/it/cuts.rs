@@ -121,7 +121,7 @@ fn interruption(successes: &[Instant], from: Instant, until: Instant) -> Duratio
 }
 
 fn log_address(cluster: &SimCluster, datacenter: &str) -> SocketAddr {
-    cluster.topology.node(&name(&format!("log-{datacenter}"))).unwrap().address
+    cluster.topology.node(&name(&format!("log-{datacenter}"))).unwrap().bind()
 }
 
 fn addresses(cluster: &SimCluster, end: End) -> Vec<SocketAddr> {

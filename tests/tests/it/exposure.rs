@@ -64,7 +64,7 @@ async fn lose_nodes_under_a_query(
     // The first partition is slow, so the query still runs there when the second one has been
     // claimed.
     let address = |name| {
-        Name::new(name).map(|name| topology.node(&name).expect("it is in the topology").address)
+        Name::new(name).map(|name| topology.node(&name).expect("it is in the topology").bind())
     };
     cluster.world.net().set_link(
         address("api-va")?,

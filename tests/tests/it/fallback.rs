@@ -157,13 +157,13 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
     let usual = ask(&env, &client, seconds(3)).await?;
 
     let lossy_view = Name::new("view-va-1a")?;
-    let view = cluster.topology.node(&lossy_view).context("the view")?.address;
+    let view = cluster.topology.node(&lossy_view).context("the view")?.bind();
     for api in cluster
         .topology
         .nodes_in(&cluster.topology.datacenters[0])
         .filter(|n| n.has_role(Role::Api))
     {
-        cluster.world.net().set_link(api.address, view, Link { loss: 0.05, ..Link::default() });
+        cluster.world.net().set_link(api.bind(), view, Link { loss: 0.05, ..Link::default() });
     }
     let before = client.api_load().await?.1;
 

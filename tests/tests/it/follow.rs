@@ -55,11 +55,11 @@ async fn story(
     let home = cluster.topology.datacenters[0].clone();
     let client = clients[&home].clone();
     let view = Name::new("view-va-1b")?;
-    let address = cluster.topology.node(&view).context("it is in the topology")?.address;
+    let address = cluster.topology.node(&view).context("it is in the topology")?.bind();
     let logs: Vec<_> = cluster.topology.nodes_with(Role::Log).cloned().collect();
     for log in &logs {
         let bad = Link { loss: LOSS, ..Link::of(LATENCY) };
-        cluster.world.net().set_link(log.address, address, bad);
+        cluster.world.net().set_link(log.bind(), address, bad);
         if log.datacenter == home && !has_log {
             cluster.kill_node(&log.name, Loss::Unsynced).await;
         }

@@ -132,7 +132,7 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
     ensure!(early.iter().all(|state| matches!(state, Err(NotReady::NoLog(_)))), "{early:?}");
 
     for node in &cluster.topology.nodes {
-        cluster.world.dns().set_host(&host(&node.name), Ok(vec![node.address.ip()]));
+        cluster.world.dns().set_host(&host(&node.name), Ok(vec![node.bind().ip()]));
     }
     eventually("all nodes are ready")
         .within(seconds(15))
@@ -145,8 +145,7 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
 fn with_host_names(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
     for node in &mut topology.nodes {
-        node.address =
-            SocketAddr::from(&Address::Host { name: host(&node.name), port: node.address.port() });
+        node.address = Address::Host { name: host(&node.name), port: node.address.port() };
     }
     topology
 }
@@ -166,7 +165,8 @@ async fn move_node(cluster: &mut SimCluster, name: &Name, to: IpAddr) -> Result<
     cluster.env().sleep(seconds(1)).await;
 
     let mut nodes = Arc::make_mut(&mut cluster.topology).nodes.iter_mut();
-    nodes.find(|node| node.name == *name).context("it is in the topology")?.address.set_ip(to);
+    let node = nodes.find(|node| node.name == *name).context("it is in the topology")?;
+    node.address = SocketAddr::new(to, node.address.port()).into();
     cluster.start_node(name).await?;
     let readiness = cluster.readiness(name)?;
     cluster.env().sleep(seconds(2)).await;

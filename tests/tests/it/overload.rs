@@ -109,7 +109,7 @@ fn slow_views_down(cluster: &SimCluster) {
     let slow = Link { loss: 0.15, ..Link::of(Duration::from_millis(8)) };
     for log in cluster.topology.nodes_with(Role::Log) {
         for view in cluster.topology.nodes_with(Role::View) {
-            cluster.world.net().set_link(log.address, view.address, slow);
+            cluster.world.net().set_link(log.bind(), view.bind(), slow);
         }
     }
 }
@@ -363,7 +363,7 @@ fn queries_that_wait_for_lagging_views_do_not_block_others() {
 async fn views_behind(world: SimWorld) -> Result<()> {
     let api = &ApiNode::open(world).await?;
     let addresses =
-        |role| api.cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>();
+        |role| api.cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>();
     let net = api.cluster.world.net();
     net.part(&addresses(Role::Log), &addresses(Role::View));
     api.client.update("INSERT DATA { <urn:api> <urn:p> 1 }").await?;
@@ -407,7 +407,7 @@ async fn write_while_views_lag(world: SimWorld) -> Result<()> {
     let api = ApiNode::open(world).await?;
     let net = api.cluster.world.net();
     let addresses =
-        |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.address));
+        |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.bind()));
     net.part(&addresses(Role::Log), &addresses(Role::View));
     write_within(&api, PATIENCE).await.context("the entry that the views miss")?;
     api.env.sleep(Duration::from_secs(5)).await;

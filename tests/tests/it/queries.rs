@@ -73,7 +73,7 @@ async fn groups_in_views(world: SimWorld) -> Result<()> {
     ensure!(expected.len() == 100);
 
     let (api, view) = (Name::new("api-va")?, Name::new("view-va-1a")?);
-    let address = |name| cluster.topology.node(name).map(|node| node.address).context("a node");
+    let address = |name| cluster.topology.node(name).map(|node| node.bind()).context("a node");
     cluster.world.net().set_link(
         address(&api)?,
         address(&view)?,

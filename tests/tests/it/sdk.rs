@@ -49,7 +49,8 @@ fn a_client_that_reaches_no_node_asks_dns_again_before_the_ttl_expires() {
             cluster.clients(PATIENCE).await?;
             let (home, zone) = (cluster.topology.datacenters[0].clone(), &cluster.topology.zone);
             let (target, addresses) = (format!("gone.{home}.{zone}"), vec![[10, 9, 9, 9].into()]);
-            let gone = SrvTarget { priority: 0, weight: 1, port: 7100, target, addresses };
+            let gone =
+                SrvTarget { priority: 0, weight: 1, port: 7100, target, addresses, alias: None };
             let outdated = SrvAnswer { targets: vec![gone], ttl: Duration::from_secs(300) };
             world.dns().set(&service_name(Role::Api, &home, zone), Ok(outdated));
             let client =

@@ -390,15 +390,6 @@ fn only_the_reader_of_earlier_layouts_uses_fjall() {
 }
 
 #[test]
-fn only_the_wire_converts_placeholders_of_host_names() {
-    let words = ["Address::from(", "SocketAddr::from(&"];
-    assert_none(
-        "ask `Node::address()` for the real address",
-        violations(&product(), &words, &["wire/src/"]),
-    );
-}
-
-#[test]
 fn no_item_is_hidden() {
     assert_none("public items are documented", violations(&product(), &["doc(hidden)"], &[]));
 }

@@ -280,7 +280,7 @@ impl ManualTruncation {
 
     fn addresses(&self, names: &[Name]) -> Vec<SocketAddr> {
         let node = |name| self.cluster.topology.node(name).expect("it is in the topology");
-        names.iter().map(|name| node(name).address).collect()
+        names.iter().map(|name| node(name).bind()).collect()
     }
 
     async fn tail(&self) -> Result<Version> {

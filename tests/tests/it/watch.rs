@@ -143,7 +143,7 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
             watching.next().await?.context("a first message")?;
 
             let addresses = |role| {
-                cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>()
+                cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>()
             };
             cluster.world.net().part(&addresses(Role::Log), &addresses(Role::View));
             let written = note(client, "behind").await?;
@@ -221,7 +221,7 @@ fn an_api_node_limits_watches_and_id_lookups() {
 
             // Without a connection to the log, lookups keep running.
             let addresses = |role| {
-                cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>()
+                cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>()
             };
             cluster.world.net().part(&addresses(Role::Log), &addresses(Role::Api));
             let id = TransactionId::new(after.index, 7);

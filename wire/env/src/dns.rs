@@ -48,6 +48,8 @@ pub struct SrvTarget {
     pub target: String,
     /// The IP addresses of `target`.
     pub addresses: Vec<IpAddr>,
+    /// A host name that takes the place of `addresses`, and is resolved for each connection.
+    pub alias: Option<String>,
 }
 
 /// A DNS query failed.

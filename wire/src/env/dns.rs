@@ -156,7 +156,14 @@ impl Resolver {
             if !srv.target.is_root() {
                 let target = srv.target.to_ascii().trim_end_matches('.').to_owned();
                 let (priority, weight, port) = (srv.priority, srv.weight, srv.port);
-                targets.push(SrvTarget { priority, weight, port, target, addresses: Vec::new() });
+                targets.push(SrvTarget {
+                    priority,
+                    weight,
+                    port,
+                    target,
+                    addresses: Vec::new(),
+                    alias: None,
+                });
             }
         }
         // The answer has at most the address of the first target, so all are resolved separately.

@@ -1,6 +1,5 @@
 //! The announcement of indexes of all kinds, and the progress of building them.
 
-use super::request::IndexOptions;
 use super::search::{IndexProgress, Indexes};
 use crate::settings::IndexDefinition;
 use crate::{Name, Version};
@@ -15,10 +14,9 @@ pub struct ViewAllIndexes {
     pub at: Version,
     /// All definitions.
     pub indexes: Vec<IndexDefinition>,
-    /// The options of the request.
-    #[serde(skip)]
-    pub options: IndexOptions,
 }
+
+call!(ViewAllIndexes -> BuildProgress);
 
 /// How far a node has built an index of any kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

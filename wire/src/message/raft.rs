@@ -61,8 +61,7 @@ raft_call!(
 raft_call!(
     /// A Raft snapshot. It has no data, only the truncation point, the epoch and the membership.
     ///
-    /// The `Lineage` of the log may follow in the body. If the receiver answers `Invalid`, as some
-    /// builds of 0.1.0 do, the sender repeats the snapshot without the lineage.
+    /// The `Lineage` of the log may follow in the body.
     RaftSnapshot,
     item = ()
 );

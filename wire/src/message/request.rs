@@ -44,7 +44,6 @@ calls_with_options! {
     ViewTerms: TermsRequest + TermsOptions -> TermsChunk;
     ViewLastWrite: LastWriteRequest + LastWriteOptions -> LastWrite;
     ViewCheckpoint: CheckpointRequest + CheckpointOptions -> CheckpointChunk;
-    ViewAllIndexes: ViewAllIndexes + IndexOptions -> BuildProgress;
     ApiHistoryRows: ApiHistoryRows + HistoryOptions -> HistoryRows;
 }
 
@@ -549,8 +548,8 @@ options! {
 }
 
 impl PartialOptions {
-    /// Whether a view that knows none of these options returns the same rows.
-    pub fn are_ignorable(&self) -> bool {
+    /// Whether a view can run the fragment without holding its subjects as objects, too.
+    pub fn reads_only_subjects(&self) -> bool {
         *self
             == PartialOptions {
                 tenant: self.tenant.clone(),
@@ -656,14 +655,6 @@ pub struct CheckpointRequest {
     /// The options of the request.
     #[serde(skip)]
     pub options: CheckpointOptions,
-}
-
-options! {
-    /// The options of an announcement of indexes.
-    pub struct IndexOptions {
-        /// The caller knows only text indexes, so all others stay as they are.
-        1 required has_only_texts: bool,
-    }
 }
 
 options! {

@@ -10,8 +10,6 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The tag of [`QueryOptions::split`](super::request::QueryOptions::split).
-pub const SPLIT_TAG: u16 = 13;
 /// An offer divides a scan into so many parts, which can be dealt evenly to 2, 3, 4, 6 or 8
 /// replicas.
 pub const PARTS: usize = 24;

@@ -74,17 +74,11 @@ pub struct NodeAddress {
     pub priority: u16,
     /// The share of requests among the nodes of one priority (RFC 2782).
     pub weight: u16,
-    /// The addresses of the node; not empty, in ascending order. A host name of the topology is a
-    /// placeholder here, as in [`Node::address`](crate::topology::Node::address).
-    pub addresses: Vec<SocketAddr>,
+    /// The addresses of the node; not empty, in ascending order.
+    pub addresses: Vec<Address>,
 }
 
 impl NodeAddress {
-    /// Returns the IP addresses of the node, or its host name.
-    pub fn addresses(&self) -> impl Iterator<Item = Address> {
-        self.addresses.iter().copied().map(Address::from)
-    }
-
     /// The target for a connection to exactly this node, in the role of its SRV record.
     pub fn target(&self) -> Target {
         Target {

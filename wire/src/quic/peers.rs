@@ -24,6 +24,7 @@ use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::Call;
 use crate::message::support::Support;
+use crate::topology::Address;
 use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
@@ -82,9 +83,9 @@ pub struct Target {
     /// any node could answer in place of the log.
     pub role: Option<Role>,
     /// The addresses to try, in this order but alternating between IPv6 and IPv4. The next one is
-    /// tried when one has failed, or after 250 ms. The placeholder of a [host
-    /// name](crate::topology::Address) is resolved for each connection attempt.
-    pub addresses: Vec<SocketAddr>,
+    /// tried when one has failed, or after 250 ms. A host name is resolved for each connection
+    /// attempt.
+    pub addresses: Vec<Address>,
 }
 
 /// All connections of one endpoint, outgoing and incoming. Clones share them.
@@ -287,7 +288,7 @@ impl Peers {
             node: Some(hello.name.clone()),
             datacenter: None,
             role: None,
-            addresses: vec![*remote],
+            addresses: vec![Address::Ip(*remote)],
         };
         let newest = self.inner.state().find(&target, *lane);
         if newest.is_some_and(|newest| Arc::ptr_eq(newest.shared_info(), old.shared_info())) {
@@ -529,7 +530,7 @@ impl Peers {
             node: None,
             datacenter: None,
             role: None,
-            addresses: self.resolve(target).await?,
+            addresses: self.resolve(target).await?.into_iter().map(Address::Ip).collect(),
         };
         let peer = self.peer(&any_node, Lane::Calls).await?;
         let PeerInfo { identity, remote, .. } = peer.info();
@@ -628,7 +629,7 @@ impl State {
             }
             None => {
                 let there = |peer: &&Peer| {
-                    target.addresses.iter().any(|at| self.hosts.leads_to(*at, peer.info().remote))
+                    target.addresses.iter().any(|at| self.hosts.leads_to(at, peer.info().remote))
                 };
                 self.connections.values().rev().filter(there).find(fits).cloned()
             }

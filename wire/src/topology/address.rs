@@ -1,47 +1,18 @@
 //! The address of a node: an IP address or a host name, with a port.
 //!
-//! The public types that carry addresses have fields of the type [`SocketAddr`]. A host name
-//! travels in these as a *placeholder*: an address of `100::/64`, which no network routes (RFC
-//! 6666), with a hash of the name. The process remembers the name of each placeholder that it has
-//! made, and [`Peers`](crate::quic::Peers) resolves that name whenever it connects. So a node whose
-//! IP address changes stays the same node for topologies and directories. Placeholders are never
-//! stored or sent.
-//!
-//! Only this crate converts them. Other code asks [`Node::address`](super::Node::address()) for an
-//! [`Address`].
+//! [`Peers`](crate::quic::Peers) resolves a host name whenever it connects. So a node whose IP
+//! address changes stays the same node for topologies and directories.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::str::FromStr;
-use std::sync::{PoisonError, RwLock};
-
-/// The first 64 bits of a placeholder.
-const PLACEHOLDER_PREFIX: u128 = 0x100 << 112;
 
 /// The limits of a host name and of its labels, in bytes (RFC 1035, section 2.3.4).
 const NAME_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
 
-/// The host name of each placeholder. It grows only with the distinct names in the topologies of
-/// this process.
-static HOSTS: RwLock<BTreeMap<IpAddr, String>> = RwLock::new(BTreeMap::new());
-
 /// The address at which clients and other nodes reach a node, as `topology.toml` writes it.
-///
-/// It converts to and from the [`SocketAddr`] of [`Node::address`](super::Node::address) without
-/// loss, and without asking DNS.
-///
-/// ```
-/// use beam_wire::topology::Address;
-/// use std::net::SocketAddr;
-///
-/// let address: Address = "db1.example.org:7100".parse()?;
-/// let field = SocketAddr::from(&address);
-/// assert_eq!(Address::from(field).to_string(), "db1.example.org:7100");
-/// # Ok::<(), beam_wire::topology::InvalidAddress>(())
-/// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Address {
     /// An IP address and a port.
@@ -66,6 +37,14 @@ impl Address {
         match self {
             Address::Ip(_) => None,
             Address::Host { name, .. } => Some(name),
+        }
+    }
+
+    /// The IP address with the port; none for a host name.
+    pub fn socket(&self) -> Option<SocketAddr> {
+        match self {
+            Address::Ip(address) => Some(*address),
+            Address::Host { .. } => None,
         }
     }
 
@@ -164,33 +143,9 @@ impl fmt::Display for Address {
     }
 }
 
-/// The IP address, or the placeholder of the host name. Equal names have equal placeholders, in
-/// every process.
-impl From<&Address> for SocketAddr {
-    fn from(address: &Address) -> SocketAddr {
-        match address {
-            Address::Ip(address) => *address,
-            Address::Host { name, port } => {
-                let hash = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
-                let placeholder =
-                    IpAddr::V6(Ipv6Addr::from_bits(PLACEHOLDER_PREFIX | u128::from(hash)));
-                HOSTS
-                    .write()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert(placeholder, name.clone());
-                SocketAddr::new(placeholder, *port)
-            }
-        }
-    }
-}
-
-/// The host name of a placeholder, or else the IP address itself.
 impl From<SocketAddr> for Address {
     fn from(address: SocketAddr) -> Address {
-        match HOSTS.read().unwrap_or_else(PoisonError::into_inner).get(&address.ip()) {
-            Some(name) => Address::Host { name: name.clone(), port: address.port() },
-            None => Address::Ip(address),
-        }
+        Address::Ip(address)
     }
 }
 
@@ -198,24 +153,17 @@ impl From<SocketAddr> for Address {
 mod tests {
     use super::*;
 
-    fn field(text: &str) -> SocketAddr {
-        SocketAddr::from(&text.parse::<Address>().unwrap())
-    }
-
     #[test]
-    fn an_address_survives_the_field_of_a_node() {
+    fn an_address_is_written_as_it_was_read_but_in_lower_case() {
         for text in [
-            "a:1",
+            "DB1.Example.org:1",
             "log_1.va.svc.cluster.local.:7100",
             "1a.example:65535",
             "192.0.2.7:1",
             "[100::7]:1",
         ] {
-            assert_eq!(Address::from(field(text)).to_string(), text);
+            assert_eq!(text.parse::<Address>().unwrap().to_string(), text.to_lowercase());
         }
-        assert_eq!(field("DB1.Example.org:1"), field("db1.example.org:1"));
-        assert_eq!(field("db1:1").ip(), field("db1:2").ip(), "both are on one machine");
-        assert_ne!(field("db1:1"), field("db2:1"));
     }
 
     #[test]

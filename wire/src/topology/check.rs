@@ -47,8 +47,8 @@ pub(super) fn warnings(topology: &Topology) -> Vec<String> {
 /// A node that listens on IPv4 only, or on IPv6 only, although some nodes have addresses of the
 /// other kind.
 pub(super) fn unreachable_from(topology: &Topology, node: &Node) -> Option<String> {
-    let mut others = topology.nodes.iter().filter(|other| !node.reaches(other.address)).peekable();
-    let first = others.peek()?.address;
+    let mut others = topology.nodes.iter().filter(|other| !node.reaches(&other.address)).peekable();
+    let first = others.peek()?.address.socket()?;
     let (has, lacks) = if first.is_ipv6() { ("IPv4", "IPv6") } else { ("IPv6", "IPv4") };
     let example = &others.next()?.name;
     let more = match others.count() {

@@ -1,6 +1,6 @@
 //! Discovery without a DNS server: a topology has all records of its zone.
 
-use super::{LiveTopology, Node, Topology, host_name};
+use super::{Address, LiveTopology, Node, Topology, host_name};
 use crate::env::dns::Resolver;
 use crate::env::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
 use futures::future::BoxFuture;
@@ -50,24 +50,26 @@ impl TopologyDns {
         TopologyDns { topology }
     }
 
-    /// The SRV records of `name`, if the topology has any. A node with a host name has the
-    /// placeholder of [`Node::address`].
+    /// The SRV records of `name`, if the topology has any.
     pub fn find(&self, name: &str) -> Option<SrvAnswer> {
         let topology = self.topology.get();
-        let host = |node: &Node| {
-            (host_name(&node.name, &node.datacenter, &topology.zone), node.address.ip())
-        };
-        let addresses: BTreeMap<String, IpAddr> = topology.nodes.iter().map(host).collect();
+        let host =
+            |node: &Node| (host_name(&node.name, &node.datacenter, &topology.zone), node.address());
+        let addresses: BTreeMap<String, Address> = topology.nodes.iter().map(host).collect();
         let records = topology
             .srv_records()
             .into_iter()
             .filter(|record| record.service == name.trim_end_matches('.'));
-        let targets = records.map(|record| SrvTarget {
-            priority: record.priority,
-            weight: record.weight,
-            port: record.port,
-            addresses: addresses.get(&record.target).copied().into_iter().collect(),
-            target: record.target,
+        let targets = records.filter_map(|record| {
+            let address = addresses.get(&record.target)?;
+            Some(SrvTarget {
+                priority: record.priority,
+                weight: record.weight,
+                port: record.port,
+                addresses: Vec::from_iter(address.socket().map(|socket| socket.ip())),
+                alias: address.host_name().map(str::to_owned),
+                target: record.target,
+            })
         });
         let targets: Vec<SrvTarget> = targets.collect();
         (!targets.is_empty()).then_some(SrvAnswer { targets, ttl: TTL })
@@ -107,7 +109,7 @@ mod tests {
         let answer = dns.srv(&format!("_beam-api._udp.va.{}.", topology.zone)).await.unwrap();
         let node = topology.nodes.iter().find(|node| node.name.as_str() == "api-va").unwrap();
         let found: Vec<_> = answer.targets.iter().map(|t| (t.addresses.clone(), t.port)).collect();
-        assert_eq!(found, [(vec![node.address.ip()], node.address.port())]);
+        assert_eq!(found, [(vec![node.bind().ip()], node.address.port())]);
         assert!(dns.srv("_beam-api._udp.nowhere.beam.test").await.is_err());
     }
 }

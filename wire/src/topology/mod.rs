@@ -238,10 +238,8 @@ pub struct Node {
     pub roles: Vec<Role>,
     /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,
-    /// The address at which clients and other nodes reach it. For a host name, this is a
-    /// placeholder that Beam's own connections resolve, and that other sockets cannot use:
-    /// [`Node::address()`] returns the name.
-    pub address: SocketAddr,
+    /// The address at which clients and other nodes reach it.
+    pub address: Address,
     /// The listen address, if it differs from `address`: behind a NAT, or on all interfaces.
     pub bind: Option<SocketAddr>,
 }
@@ -249,12 +247,12 @@ pub struct Node {
 impl Node {
     /// The IP address or the host name at which clients and other nodes reach it.
     pub fn address(&self) -> Address {
-        Address::from(self.address)
+        self.address.clone()
     }
 
     /// The listen address. A node with a host name listens on all interfaces by default.
     pub fn bind(&self) -> SocketAddr {
-        self.bind.unwrap_or_else(|| match self.address() {
+        self.bind.unwrap_or_else(|| match self.address {
             Address::Ip(address) => address,
             Address::Host { port, .. } => (Ipv6Addr::UNSPECIFIED, port).into(),
         })
@@ -263,12 +261,10 @@ impl Node {
     /// Whether it can send packets to an address of this kind, from where it listens. Only `[::]`
     /// reaches both IPv4 and IPv6. A host name may have addresses of either kind, so it counts as
     /// reachable.
-    pub fn reaches(&self, address: SocketAddr) -> bool {
+    pub fn reaches(&self, address: &Address) -> bool {
+        let Address::Ip(address) = address else { return true };
         let bind = self.bind();
-        let is_host_name = Address::from(address).host_name().is_some();
-        is_host_name
-            || bind.is_ipv4() == address.is_ipv4()
-            || (bind.is_ipv6() && bind.ip().is_unspecified())
+        bind.is_ipv4() == address.is_ipv4() || (bind.is_ipv6() && bind.ip().is_unspecified())
     }
 
     /// Whether it has this role.

@@ -202,7 +202,7 @@ mod tests {
     fn nodes_change_at_once_and_most_settings_at_a_restart() {
         let change = |file: &mut Topology| {
             without_ie(file);
-            file.nodes[1].address.set_port(9);
+            file.nodes[1].address = file.nodes[1].address.with_port(9);
             file.log.preferred = None;
             (file.query.memory_mib, file.view.cache_mib) = (Some(7), Some(70));
         };
@@ -244,7 +244,9 @@ mod tests {
 
     #[test]
     fn a_process_that_would_be_another_one_takes_over_nothing() {
-        let moved = reload(&["view-va-1a"], |file| file.nodes[1].address.set_port(9));
+        let moved = reload(&["view-va-1a"], |file| {
+            file.nodes[1].address = file.nodes[1].address.with_port(9)
+        });
         assert_eq!(
             moved.unwrap_err(),
             "`address` of node view-va-1a has changed, which needs a restart"

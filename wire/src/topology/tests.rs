@@ -76,7 +76,7 @@ fn missing_settings_have_defaults() {
     let node = &topology.nodes[0];
     assert_eq!(node.roles, Role::ALL);
     assert_eq!(node.serves, Space::ALL.map(|space| Served { space, range: Range::ALL }));
-    assert_eq!(node.bind(), node.address);
+    assert_eq!(Some(node.bind()), node.address.socket());
 }
 
 #[test]

@@ -215,7 +215,7 @@ impl Node {
             node: Some(self.identity.name().clone()),
             datacenter: self.identity.datacenter().cloned(),
             role: None,
-            addresses: vec![self.address()],
+            addresses: vec![self.address().into()],
         }
     }
 

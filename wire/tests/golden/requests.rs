@@ -6,7 +6,6 @@ use beam_wire::message::Call;
 use beam_wire::message::api::Outcome;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::history::{ApiHistory, Subset};
-use beam_wire::message::indexes::ViewAllIndexes;
 use beam_wire::message::loads::ApiHistoryRows;
 use beam_wire::message::log::LogTail;
 use beam_wire::message::notice::{Noticed, Omissions, UnusableGeometries};
@@ -187,9 +186,6 @@ pub fn add(samples: &mut Samples) {
         samples,
         CheckpointRequest { epoch: Some(at.epoch), options: CheckpointOptions { is_packed: true } },
     );
-    let indexes =
-        ViewAllIndexes { at, indexes: Vec::new(), options: IndexOptions { has_only_texts: true } };
-    samples.text("ViewAllIndexes", "only-texts", hex(&Encoded::of(&indexes).bytes()));
     let history =
         ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
     let rows = ApiHistoryRows {

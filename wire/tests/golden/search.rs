@@ -43,10 +43,7 @@ pub fn add(samples: &mut Samples, query: QueryText) {
     samples.add("one", Indexes { at: version(), nodes: nodes.into() });
 
     let indexes = [IndexDefinition::Text(indexes[1]), IndexDefinition::Spatial(predicate)];
-    samples.add(
-        "one",
-        ViewAllIndexes { at: version(), indexes: indexes.into(), options: Default::default() },
-    );
+    samples.add("one", ViewAllIndexes { at: version(), indexes: indexes.into() });
     let progress = BuildProgress { index: indexes[1], rows: 300, missing_rows: 7, bytes: 2 };
     samples.add("one", progress);
     samples.add("one", ApiAllIndexes);

@@ -155,7 +155,6 @@ class Client:
             body=statement.form(options),
             accept=_result.ACCEPT,
             silence_seconds=options.silence_seconds,
-            has_bindings=bool(statement.terms),
             reads_recent=options.fields.get("at") == ["recent"],
         )
 
@@ -189,7 +188,6 @@ class Client:
             body=statement.form(options),
             key=_key(key),
             silence_seconds=options.silence_seconds,
-            has_bindings=bool(statement.terms),
         )
         with statement.expansion.locating_errors():
             return self._gateways.call(request, _read_updated)

@@ -73,17 +73,8 @@ class Request:
     accept: str = "application/json"
     key: str | None = None
     silence_seconds: float = math.inf
-    has_bindings: bool = False
     reads_recent: bool = False
     """The request asks for the position `recent`, which has the client's own writes only together with its session."""
-
-
-class _GatewayTooOld(ProtocolError):
-    """The gateway would ignore the bindings of the request."""
-
-
-# No further attempt at the same gateway can succeed after these.
-_LASTING = (TlsError, _GatewayTooOld)
 
 
 class Gateways:
@@ -137,8 +128,6 @@ class Gateways:
         raise attempts.error()
 
     def _attempt[T](self, gateway: Gateway, request: Request, read: Callable[[Response], T]) -> T:
-        if request.has_bindings and not gateway.is_known_to_bind:
-            self._require_bindings(gateway, request)
         target = f"{request.path}?{urlencode(request.parameters)}" if request.parameters else request.path
         response = gateway.send(request.method, target, self._headers(request), request.body, request.silence_seconds)
         self._has_reached_any = True
@@ -153,28 +142,6 @@ class Gateways:
             raise
         gateway.failed_at = -math.inf
         return result
-
-    def _require_bindings(self, gateway: Gateway, request: Request) -> None:
-        """Earlier releases ignore bindings, so that a DELETE would match everything. They also lack the path `/protocol`."""
-        headers = self._headers(Request(Kind.CONTROL, "GET", "/protocol", accept="text/plain"))
-        try:
-            response = gateway.send("GET", "/protocol", headers, None, request.silence_seconds)
-            body = response.read()
-        except Broken as failure:
-            raise Broken(gateway.url, Stage.UNSENT, failure.__cause__ or failure) from failure
-        if response.status < 300:
-            gateway.is_known_to_bind = True
-            return
-
-        error = _errors.from_response(gateway.url, response.status, body)
-        if response.status == 404:
-            error = _GatewayTooOld(
-                f"{gateway.url} has no path /protocol, so its release would ignore the bindings: upgrade it, or check the URL"
-            )
-            error.status = response.status
-        elif response.status >= 500:
-            raise Broken(gateway.url, Stage.UNSENT, error)
-        raise error
 
     def _headers(self, request: Request) -> dict[str, str]:
         headers = {"Accept": f"{request.accept}, application/problem+json", **request.headers}
@@ -222,7 +189,7 @@ class _Attempts:
             gateway.failed_at = time.monotonic()
             raise failure
 
-        if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, *_LASTING)):
+        if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, *TlsError)):
             raise failure
         if self._kind is Kind.STEP and isinstance(failure, TimeLimitError):
             raise failure
@@ -231,7 +198,7 @@ class _Attempts:
 
         is_costly = self._is_costly(failure)
         self._costly += is_costly
-        if is_costly or isinstance(failure, _LASTING):
+        if is_costly or isinstance(failure, TlsError):
             self.candidates.remove(gateway)
         if not self.candidates or self._costly == _COSTLY_ATTEMPTS_MAX:
             gateway.failed_at = time.monotonic()
@@ -246,7 +213,7 @@ class _Attempts:
         """The error after the last attempt. A failure of the request itself says more than a gateway that is down."""
         failures = list(self._failures.values())
         telling = next((failure for failure in reversed(failures) if self._is_costly(failure)), failures[-1])
-        if isinstance(telling, (TimeLimitError, *_LASTING)):
+        if isinstance(telling, (TimeLimitError, *TlsError)):
             return telling
 
         error: BeamError

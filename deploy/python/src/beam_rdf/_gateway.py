@@ -80,7 +80,6 @@ class Gateway:
         parts = urlsplit(url)
         self.url = url
         self.failed_at = -math.inf
-        self.is_known_to_bind = False
         self._tls = tls if parts.scheme == "https" else None
         self._host = parts.hostname or ""
         self._port = parts.port or (443 if self._tls else 80)

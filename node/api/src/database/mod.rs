@@ -92,14 +92,11 @@ impl Common {
         let Common { env, log, versions, requests, .. } = self;
         let settings = Arc::new(Settings {
             env: env.clone(),
-            node: self.node.clone(),
-            peers: self.peers.clone(),
-            directory: self.directory.clone(),
             sources: sources.clone(),
             readings: Default::default(),
         });
         let writes =
-            Arc::new(Writes::new(env, versions.clone(), settings.clone(), self.writes.clone()));
+            Arc::new(Writes::new(env, versions.clone(), sources.clone(), self.writes.clone()));
         let graph_limit = Arc::new(graph::limit_within(&self.graph_limit));
         Database {
             queries: query::Queries {

@@ -117,11 +117,6 @@ impl Past {
 
     /// The same for the database with the longest history.
     fn oldest_of_cluster(&self, at: Version) -> Result<Version, CallError> {
-        if !self.sources.fanout.knows_past() {
-            let message =
-                "some views run an older release that cannot read the history: upgrade them";
-            return Err(CallError::never(Code::Unsupported, message));
-        }
         let table = self.sources.fanout.views().table();
         let of_space = |space| position::oldest(table.iter(), at.epoch, space, &[Range::ALL]);
         let oldest = Space::ALL

@@ -12,7 +12,7 @@ use beam_wire::env::{Env, Size};
 use beam_wire::message::Kind;
 use beam_wire::message::query::{ResultChunk, Wanted};
 use beam_wire::message::request::{QueryBody, ViewEvaluate};
-use beam_wire::message::split::{Offer, SPLIT_TAG, Split, SplitReply};
+use beam_wire::message::split::{Offer, Split, SplitReply};
 use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::{CallError, Code, codec};
 use bytes::Bytes;
@@ -22,10 +22,6 @@ use tokio::time::Instant;
 /// Each further range repeats some work, such as the building of hash tables, and leaves less room
 /// for the rows of all.
 const RANGES_MAX: usize = 8;
-
-pub(super) fn runs_ranges(view: &View) -> bool {
-    runs_whole_queries(view) && view.record.support().has_option(Kind::ViewEvaluate, SPLIT_TAG)
-}
 
 /// What the ranges of a query have done.
 pub(super) struct Collected {
@@ -72,7 +68,7 @@ impl Sources {
         tally: &Tally,
     ) -> Result<Option<Collected>, CallError> {
         let idle = Vec::from_iter(
-            self.fanout.idle_views(whole.query.at, runs_ranges).into_iter().take(RANGES_MAX),
+            self.fanout.idle_views(whole.query.at, runs_whole_queries).into_iter().take(RANGES_MAX),
         );
         if idle.len() < 2 {
             return Ok(None);

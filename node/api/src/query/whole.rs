@@ -7,7 +7,7 @@
 
 use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
-use super::split::{offer_in, runs_ranges};
+use super::split::offer_in;
 use crate::source::Sources;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Reads, Summary};
@@ -35,7 +35,7 @@ pub(super) fn runs_whole_queries(view: &View) -> bool {
     let holds = |space| {
         view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL)
     };
-    view.supports(Kind::ViewEvaluate) && Space::ALL.into_iter().all(holds)
+    Space::ALL.into_iter().all(holds)
 }
 
 impl Sources {
@@ -244,7 +244,7 @@ impl Question for Whole<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        if self.dealt_to.is_some() { runs_ranges(view) } else { runs_whole_queries(view) }
+        runs_whole_queries(view)
     }
 
     fn prefers(&self) -> Option<&Name> {

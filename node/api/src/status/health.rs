@@ -56,11 +56,8 @@ impl Status {
 
     async fn api_nodes(&self, deadline: Instant) -> Vec<NodeStatus<()>> {
         let asked = self.directory.nodes_everywhere(Role::Api).into_iter().map(|at| async move {
-            let status = match self.ask_node(&at, &NodeMetrics, deadline).await {
-                Err(error) if error.code != Code::UnknownKind => Err(error.into()),
-                // The first release has no metrics.
-                _ => Ok(()),
-            };
+            let answer = self.ask_node(&at, &NodeMetrics, deadline).await;
+            let status = answer.map(drop).map_err(Into::into);
             NodeStatus { node: at.node, datacenter: at.datacenter, status }
         });
         join_all(asked).await
@@ -68,8 +65,7 @@ impl Status {
 
     async fn view_problems(&self, deadline: Instant) -> Vec<(Name, ViewProblem)> {
         let asked = self.directory.nodes_everywhere(Role::View).into_iter().map(|at| async move {
-            // The node is of an older release, or the status of the api node reports that it does
-            // not respond.
+            // The status of the api node reports the views that do not respond.
             let problems =
                 self.ask_node(&at, &ViewProblems, deadline).await.unwrap_or_default().problems;
             problems.into_iter().map(|(_, problem)| (at.node.clone(), problem)).collect::<Vec<_>>()

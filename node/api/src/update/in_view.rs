@@ -14,9 +14,6 @@ use beam_wire::message::scope::Scope;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use tokio::time::Instant;
 
-/// The tag of [`QueryOptions::solves_update`].
-const SOLVES_UPDATE_TAG: u16 = 11;
-
 /// The views for one update at one version.
 pub(crate) struct InView<'a> {
     updates: &'a Updates,
@@ -58,14 +55,7 @@ impl WholeViews for InView<'_> {
     ) -> Option<BoxStream<'_, Result<Event, QueryError>>> {
         let Updates { env, sources, .. } = self.updates;
         let asked = &self.request.options;
-        let views = sources.fanout.views().table();
-        let know_option = views
-            .iter()
-            .all(|view| view.record.support().has_option(Kind::ViewEvaluate, SOLVES_UPDATE_TAG));
-        if !know_option
-            || !sources.has_whole_views()
-            || !sources.can_forward(operation.len(), &asked.bindings)
-        {
+        if !sources.has_whole_views() || !sources.can_forward(operation.len(), &asked.bindings) {
             return None;
         }
 

@@ -47,7 +47,7 @@ impl Versions {
     }
 
     /// Asks a view which log it follows. Returns none if it names no log, and also if the call
-    /// fails, as it does with a view of an older release.
+    /// fails.
     async fn log_of(&self, view: &View) -> Option<LogIdentity> {
         let mut places =
             self.views.call(view, Asking::Behind, ViewPlaces, self.env.now() + ANSWER_WITHIN);

@@ -60,9 +60,6 @@ impl Watches {
                 format!("the changes after version {} are no longer kept", from.version),
             )
         };
-        if !self.sources.fanout.knows_past() {
-            return Err(too_old());
-        }
 
         let until = watcher.meanwhile(self.latest_place(from)).await??;
         for direction in [Direction::Deleted, Direction::Inserted] {

@@ -1,5 +1,5 @@
-//! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted
-//! under the names of the union and of the default graph.
+//! The stage that decides who may write the settings and the shapes. Nothing is inserted under
+//! the names of the union and of the default graph.
 
 use super::settings::check_settings;
 use super::verdict::too_large;
@@ -8,34 +8,21 @@ use beam_engine::QueryError;
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, FactRef, Part, Transact, pieces_max};
 use beam_wire::database::Envelope;
 use beam_wire::message::condition::Receipt;
-use beam_wire::message::node::NodeKinds;
-use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::settings::{
     ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, SKIP_UNUSABLE,
     UNION_GRAPH, UNUSABLE_SKIPPED, WARNINGS_PASS,
 };
-use beam_wire::{CallError, Code, Fact, Role, Term, TermId};
-use futures::future::join_all;
-use std::time::Duration;
+use beam_wire::{CallError, Code, Term, TermId};
 use tokio::time::Instant;
 
-/// How long another api node may take to say what it knows: a connection around the world, and a
-/// call.
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// What a write does to the settings. Each variant needs all that those before it need.
+/// What a write does to the settings. Only an admin may change them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SettingsWrite {
     #[default]
     None,
-    /// The write needs an admin.
-    Deletes,
-    /// No api node may be of an older release.
-    Inserts,
-    /// The same for the graph of the shapes.
+    Settings,
+    /// It changes the shapes, and perhaps other settings.
     Shapes,
-    /// Every api node must show that it is not.
-    TurnsUnionOn,
 }
 
 impl SettingsWrite {
@@ -66,7 +53,7 @@ impl SettingsWrite {
             .map(|graph| bulk.clears.contains(&beam_wire::fact::GraphPattern::Named(graph)))
         {
             [_, true] => SettingsWrite::Shapes,
-            [true, _] => SettingsWrite::Deletes,
+            [true, _] => SettingsWrite::Settings,
             _ => SettingsWrite::None,
         };
         Ok(of_clears.max(SettingsWrite::of_transact(&bulk.transact)?))
@@ -82,12 +69,13 @@ impl SettingsWrite {
         }
     }
 
-    /// The write that inserts a fact.
-    pub(crate) fn of_insert(fact: &Fact) -> SettingsWrite {
-        match fact {
-            fact if *fact == RESERVED.union_is_on => SettingsWrite::TurnsUnionOn,
-            fact if RESERVED.is_system(&fact.graph) => SettingsWrite::Inserts,
-            _ => SettingsWrite::None,
+    /// Refuses the write unless its sender may make it.
+    pub(crate) fn authorize(self, sender: &Sender) -> Result<(), CallError> {
+        match self {
+            _ if sender.privilege != Privilege::Data => Ok(()),
+            SettingsWrite::None => Ok(()),
+            SettingsWrite::Settings => Err(QueryError::writes_settings().into()),
+            SettingsWrite::Shapes => Err(QueryError::writes_shapes().into()),
         }
     }
 
@@ -118,17 +106,12 @@ impl SettingsWrite {
             return Ok(SettingsWrite::None);
         };
         check_settings(terms, inserts)?;
-        let is_setting = |fact: &&FactRef| {
+        let is_setting = |fact: &FactRef| {
             fact.graph == Some(settings)
                 && !terms.get(fact.predicate as usize).is_some_and(Receipt::has_predicate)
         };
-        let ids = Vec::from_iter(terms.iter().map(TermId::of).chain(known.iter().copied()));
-        let inserted = inserts
-            .iter()
-            .filter(is_setting)
-            .map(|fact| SettingsWrite::of_insert(&fact.fact(&ids)));
-        let deleted = deletes.iter().filter(is_setting).map(|_| SettingsWrite::Deletes);
-        Ok(inserted.chain(deleted).max().unwrap_or_default())
+        let has_setting = inserts.iter().chain(deletes).any(is_setting);
+        Ok(if has_setting { SettingsWrite::Settings } else { SettingsWrite::None })
     }
 }
 
@@ -167,69 +150,6 @@ pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]
 }
 
 impl Writes {
-    /// Refuses a write unless the client may make it, and no api node would ignore it.
-    pub(crate) async fn authorize(
-        &self,
-        write: SettingsWrite,
-        sender: &Sender,
-    ) -> Result<(), CallError> {
-        if write > SettingsWrite::None && sender.privilege == Privilege::Data {
-            return Err(if write == SettingsWrite::Shapes {
-                QueryError::writes_shapes()
-            } else {
-                QueryError::writes_settings()
-            }
-            .into());
-        }
-        if write >= SettingsWrite::Inserts {
-            Box::pin(self.check_releases(write)).await
-        } else {
-            Ok(())
-        }
-    }
-
-    async fn check_releases(&self, write: SettingsWrite) -> Result<(), CallError> {
-        let mut others = self.settings.directory.nodes_everywhere(Role::Api);
-        others.retain(|other| other.node != self.settings.node);
-        let answers = join_all(others.iter().map(|other| self.ask_release(other))).await;
-        for (NodeAddress { node, .. }, answer) in others.iter().zip(answers) {
-            let problem = match answer {
-                Err(error) if error.code == Code::UnknownKind => {
-                    format!(
-                        "api node {node} runs an older release, which would ignore the settings: \
-                         upgrade it"
-                    )
-                }
-                Err(error) if write == SettingsWrite::TurnsUnionOn => format!(
-                    "api node {node} does not answer ({error}), and may run an older release, \
-                     which would ignore union-default-graph: start it, or remove it from the \
-                     topology"
-                ),
-                _ => continue,
-            };
-            return Err(CallError::never(
-                Code::Unsupported,
-                format!("{problem}. Nothing was changed"),
-            ));
-        }
-        Ok(())
-    }
-
-    /// Only releases with settings know this call.
-    async fn ask_release(&self, node: &NodeAddress) -> Result<(), CallError> {
-        let deadline = self.env.now() + ASK_TIMEOUT;
-        let asking = async {
-            self.settings
-                .peers
-                .peer(&node.target(), Lane::Calls)
-                .await?
-                .ask(&NodeKinds, deadline)
-                .await
-        };
-        let timed_out = |_| Err(CallError::elsewhere(Code::Unavailable, "timed out"));
-        self.env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out).map(drop)
-    }
-
     /// Notes what those parts of a transaction write that came in pieces. These could not be
     /// checked one by one, so they are read from the log now.
     pub(crate) async fn note_pieces(

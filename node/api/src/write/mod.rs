@@ -56,7 +56,6 @@ pub(crate) use run::{CommittedWrite, Order, Plan, Recheck, Route};
 pub(crate) use sender::{Privilege, Sender};
 
 use crate::admit::Limit;
-use crate::settings::Settings;
 use crate::source::Sources;
 use crate::space::uncommitted::{Hold, Sweeper};
 use crate::space::{Quota, Space};
@@ -77,7 +76,6 @@ pub(crate) struct Writes {
     pub env: Env,
     pub versions: Arc<Versions>,
     pub format: Arc<FormatInForce>,
-    settings: Arc<Settings>,
     sources: Arc<Sources>,
     shared: Arc<WriteShared>,
     shapes: ShapesInForce,
@@ -120,16 +118,15 @@ impl Writes {
     pub fn new(
         env: &Env,
         versions: Arc<Versions>,
-        settings: Arc<Settings>,
+        sources: Arc<Sources>,
         shared: Arc<WriteShared>,
     ) -> Writes {
         Writes {
             env: env.clone(),
-            quota: Quota::new(shared.space.clone(), settings.sources.clone(), versions.clone()),
+            quota: Quota::new(shared.space.clone(), sources.clone(), versions.clone()),
             versions,
             format: shared.format.clone(),
-            sources: settings.sources.clone(),
-            settings,
+            sources,
             shared,
             shapes: ShapesInForce::new(),
         }

@@ -120,12 +120,7 @@ impl<'a> Parts<'a> {
             Change::Delete => collected.deletes += 1,
         }
         if RESERVED.is_system(&fact.graph) {
-            let write = if change == Change::Insert {
-                SettingsWrite::of_insert(fact)
-            } else {
-                SettingsWrite::Deletes
-            };
-            collected.settings = collected.settings.max(write);
+            collected.settings = collected.settings.max(SettingsWrite::Settings);
             collected.changes_shapes |= governs_validation(fact);
         }
 

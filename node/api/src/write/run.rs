@@ -170,7 +170,7 @@ impl Run<'_> {
                     return Ok(Ended::Nothing(version));
                 }
             };
-            let authorized = self.writes.authorize(write.settings, self.order.sender).await;
+            let authorized = write.settings.authorize(self.order.sender);
             if authorized.as_ref().is_err_and(is_final) {
                 write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
             }

@@ -188,7 +188,7 @@ impl RecoveredLog {
         let (_, founder) = survey.nodes.iter().find(|(node, _)| *node == plan.founder)?;
         let founder = founder.as_ref().ok()?;
         Some(RecoveredLog {
-            log: founder.proof.as_ref().and_then(|proof| proof.lineage).map(|lineage| lineage.log),
+            log: founder.proof.lineage.map(|lineage| lineage.log),
             epochs: founder.reply.status.epochs.clone(),
             last: Version { epoch: order.seen.epoch?, index: last },
             committed,

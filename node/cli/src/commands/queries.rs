@@ -162,10 +162,7 @@ async fn ask(connection: &Connection, cancel: Option<u64>) -> Result<Found> {
     let of = async |api: &NodeAddress| {
         let peer = peers.peer(&api.target(), Lane::Calls).await?;
         let queries = all_replies(&peer, ApiQueries { cancel }).await?;
-        let transactions = match all_replies(&peer, ApiTransactions { user: None, cancel }).await {
-            Err(error) if error.code == Code::UnknownKind => Vec::new(),
-            transactions => transactions?,
-        };
+        let transactions = all_replies(&peer, ApiTransactions { user: None, cancel }).await?;
         anyhow::Ok(Found { queries, transactions })
     };
     let (apis, mut answers) = (directory.nodes_everywhere(Role::Api), Vec::new());

@@ -338,10 +338,7 @@ mod tests {
                     refused, 2 probes of ejected views";
         assert_eq!(load_text(&node, &load), line);
         let document = load_document(&node, &load);
-        assert_eq!(
-            (&document["left_out"], &document["ejected"]),
-            (&json!(["view-va-2a"]), &json!(["view-va-2a"]))
-        );
+        assert_eq!(document["ejected"], json!(["view-va-2a"]));
         assert_eq!(document["views"][0]["cancelled"], json!(3));
         assert_eq!(document["views"][1]["error"], json!("it timed out"));
     }

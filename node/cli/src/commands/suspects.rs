@@ -61,8 +61,6 @@ impl<'a> Nodes<'a> {
         for (node, answer) in join_all(self.answering.values().map(ask)).await {
             match answer {
                 Ok(reply) => lists.push((node, reply.suspects)),
-                // An older release has no list.
-                Err(error) if error.code == Code::UnknownKind => {}
                 Err(error) => {
                     self.answering.remove(&node);
                     self.failed.push((node, error));

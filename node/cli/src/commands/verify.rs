@@ -191,9 +191,7 @@ fn document(report: &Report) -> serde_json::Value {
         "records_read": report.records,
         "compared": report.compared.iter().map(named).collect::<Vec<_>>(),
         "differs": findings.collect::<Vec<_>>(),
-        // `alone` is the name of the first release.
         "unverified": unverified,
-        "alone": unverified,
         "missing": missing.collect::<Vec<_>>(),
     })
 }

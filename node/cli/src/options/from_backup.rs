@@ -58,7 +58,6 @@ pub struct FromBackupArgs {
     /// by default the newest
     #[arg(
         long,
-        alias = "until",
         env = "BEAM_RESTORE_TO",
         value_name = "TIME",
         requires = "backup",

@@ -58,7 +58,6 @@ pub fn document(
             "checkpoint": v.checkpoint.0,
             "committed": v.committed.0,
             "behind": health.newest.lag(v),
-            "lag": health.newest.lag(v),
             "facts": v.facts,
             "calls": v.calls,
         }),
@@ -156,7 +155,6 @@ pub fn load_document(node: &Name, load: &ApiLoadReply) -> serde_json::Value {
         "hedges": hedges,
         "probes": probes,
         "ejected": ejected,
-        "left_out": ejected,
         "running": running,
         "waiting": waiting,
         "refused": refused,
@@ -174,6 +172,5 @@ fn range_document(range: &RangeReplicas) -> serde_json::Value {
         "serving": names(&range.serving),
         "draining": names(&range.draining),
         "bootstrapping": names(&range.bootstrapping),
-        "booting": names(&range.bootstrapping),
     })
 }

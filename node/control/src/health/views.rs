@@ -41,7 +41,7 @@ impl<'a> Views<'a> {
         let reported = checks.problems.iter();
         let mut problems: Vec<_> =
             reported.map(|(node, problem)| (node, problem.clone())).collect();
-        // A view of an older release does not notice this itself.
+        // The view may not have noticed this itself yet.
         for (node, _) in paces.iter().filter(|(_, pace)| *pace == Pace::Ahead) {
             if problems.iter().all(|(other, _)| *other != node) {
                 problems

@@ -259,7 +259,7 @@ impl Exposure {
                 self.changed.notify_waiters();
                 Err(nodes_lost(&lost))
             }
-            // An older client does not count.
+            // A tool that serves no calls does not count.
             Err(error) => Ok(error.code == Code::UnknownKind),
         }
     }

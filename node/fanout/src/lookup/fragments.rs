@@ -27,9 +27,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// time.
 pub struct HarmlessPieces(pub(super) Cache<u64, ()>);
 
-/// The tag of `PartialOptions::ranges`.
-const RANGES_OPTION: u16 = 3;
-
 /// More than the different filters of an application.
 const HARMLESS_MAX: usize = 4096;
 
@@ -84,7 +81,7 @@ impl Fragments for Lookups<'_> {
     }
 
     fn centred_partitions(&self) -> usize {
-        if self.fanout.views().table().iter().all(takes_options) { self.partitions() } else { 1 }
+        if self.can_traverse() { self.partitions() } else { 1 }
     }
 
     fn can_traverse(&self) -> bool {
@@ -167,10 +164,6 @@ impl Lookups<'_> {
     pub(super) fn partitions(&self) -> usize {
         BTreeSet::from_iter(self.subject_ranges().into_iter().map(|range| range.first)).len().max(1)
     }
-}
-
-fn takes_options(view: &View) -> bool {
-    view.supports(Kind::ViewPartial) && traverses(view)
 }
 
 /// The point of each key's centre; none if that is not given.
@@ -282,11 +275,7 @@ impl Question for Rows<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        if self.fragment.options.are_ignorable() {
-            view.supports(Kind::ViewPartial)
-        } else {
-            takes_options(view)
-        }
+        self.fragment.options.reads_only_subjects() || traverses(view)
     }
 
     fn is_harmless(&self) -> bool {
@@ -298,8 +287,8 @@ impl Question for Rows<'_> {
         self.replies_max.saturating_add(self.served.len())
     }
 
-    fn joins_ranges(&self, view: &View) -> bool {
-        view.record.support().has_option(Kind::ViewPartial, RANGES_OPTION)
+    fn joins_ranges(&self) -> bool {
+        true
     }
 
     fn joined_request(&self, ranges: &[Range]) -> FragmentRequest {

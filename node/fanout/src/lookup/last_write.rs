@@ -35,10 +35,6 @@ impl Question for LastWriteRequest {
         Topic { asking: Asking::Verdict, at: self.read.at, space: None, wanted: &[Range::ALL] }
     }
 
-    fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewLastWrite)
-    }
-
     fn request(&self, _: Range) -> LastWriteRequest {
         self.clone()
     }

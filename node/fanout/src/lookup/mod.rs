@@ -39,9 +39,6 @@ pub struct Lookups<'a> {
     pub at: Version,
     /// Statistics that any query has asked for before.
     pub estimates: &'a Estimates,
-    /// All views ran fragments when the query began. Otherwise it is answered from look-ups and
-    /// scans.
-    pub runs_fragments: bool,
     /// The deadline of the query.
     pub deadline: Instant,
     /// The query's limit of memory.
@@ -121,7 +118,7 @@ impl Source for Lookups<'_> {
     }
 
     fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
-        self.fanout.all_support(Kind::ViewScan).then(|| scan::scan(self, pattern))
+        Some(scan::scan(self, pattern))
     }
 
     fn cached_terms(&self, ids: &[TermId], found: &mut dyn FnMut(usize, &[u8])) {
@@ -133,7 +130,7 @@ impl Source for Lookups<'_> {
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {
-        if self.runs_fragments { Some(self) } else { None }
+        Some(self)
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {

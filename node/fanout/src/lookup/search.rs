@@ -55,8 +55,7 @@ pub fn has_indexes(view: &View) -> bool {
             .filter(move |served| served.space == space)
             .map(|served| served.range)
     };
-    view.supports(Kind::ViewSearch)
-        && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
+    Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
 }
 
 impl Lookups<'_> {

@@ -279,10 +279,6 @@ impl Question for Samples {
         }
     }
 
-    fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewSample)
-    }
-
     fn request(&self, range: Range) -> ViewSample {
         ViewSample { at: self.at, range, predicates: self.asked.clone() }
     }

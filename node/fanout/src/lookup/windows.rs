@@ -13,7 +13,7 @@ impl Lookups<'_> {
         &self,
         search: &WindowSearch,
     ) -> Result<Vec<WindowReply>, CallError> {
-        if !self.fanout.views().table().iter().all(has_spatial_indexes) {
+        if !self.fanout.views().table().iter().all(has_indexes) {
             return Ok(vec![WindowReply::Unready]);
         }
         let question = Windows { at: self.at, search };
@@ -23,10 +23,6 @@ impl Lookups<'_> {
         }
         Ok(replies)
     }
-}
-
-fn has_spatial_indexes(view: &View) -> bool {
-    view.supports(Kind::ViewSearchWindows) && has_indexes(view)
 }
 
 struct Windows<'a> {
@@ -48,7 +44,7 @@ impl Question for Windows<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        has_spatial_indexes(view)
+        has_indexes(view)
     }
 
     fn request(&self, range: Range) -> ViewSearchWindows {

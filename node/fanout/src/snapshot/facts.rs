@@ -7,11 +7,11 @@ use beam_engine::FactPages;
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::receive::Bootstrap;
-use beam_remote::copy::target::CopyDestination;
-pub use beam_remote::copy::target::FactVersion;
+use beam_remote::copy::target::{CopyDestination, FactVersion};
 use beam_remote::view::Views;
 use beam_wire::database::{Catalog, DatabaseId};
 use beam_wire::env::Env;
+use beam_wire::fact::GraphPattern;
 use beam_wire::{CallError, Code, Fact, LogIndex, Name, Space, TermId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -22,22 +22,6 @@ use tokio::sync::{Semaphore, mpsc};
 
 /// Batches of up to 10 MB that wait for their terms to be looked up.
 const WAITING_MAX: usize = 2;
-
-/// Begins to copy the facts of the wanted graphs. They arrive while the returned future runs.
-pub async fn copy<V: Views>(
-    env: &Env,
-    views: V,
-    wanted: Wanted,
-    report: impl Fn(Progress) + Send + Sync + 'static,
-) -> Result<(impl Future<Output = Result<LogIndex, CallError>>, Facts), CallError> {
-    let live = move |versions: &[FactVersion]| {
-        let live = versions
-            .iter()
-            .filter(|(fact, _, deleted)| deleted.is_none() && wanted.graphs.matches(&fact.graph));
-        live.map(|(fact, ..)| *fact).collect()
-    };
-    copy_versions(env, views, wanted, live, report).await
-}
 
 /// As [`copy`], as one stream that also drives the copy.
 pub fn stream<V: Views>(env: &Env, views: V, wanted: Wanted) -> FactPages<'_> {
@@ -53,26 +37,21 @@ pub fn stream<V: Views>(env: &Env, views: V, wanted: Wanted) -> FactPages<'_> {
     }))
 }
 
-/// As [`copy`], with a choice of facts from their versions up to the wanted one. All versions of a
-/// fact are in one slice, one after the other. When the returned future ends, versions that were
-/// deleted at or before its index may have been missing.
-pub async fn copy_versions<V: Views>(
+/// Begins to copy the facts of the wanted graphs. They arrive while the returned future runs.
+pub async fn copy<V: Views>(
     env: &Env,
     views: V,
     wanted: Wanted,
-    select: impl Fn(&[FactVersion]) -> Vec<Fact> + Send + Sync + 'static,
     report: impl Fn(Progress) + Send + Sync + 'static,
-) -> Result<(impl Future<Output = Result<LogIndex, CallError>>, Facts), CallError> {
+) -> Result<(impl Future<Output = Result<(), CallError>>, Facts), CallError> {
     let at = wanted.at;
     let (copy, all) = plan(env, &views, wanted).await?;
     let room = Arc::new(Semaphore::new(WAITING_MAX));
     let (batches, receiver) = mpsc::unbounded_channel();
     let read = AtomicU64::new(0);
     let report = Box::new(move |read| report(Progress { read, all }));
-    let (select, oldest) = (Box::new(select), AtomicU64::new(0));
-    let sink =
-        Sink(Arc::new(Shared { copy, select, batches, room: room.clone(), read, oldest, report }));
-    let shared = sink.0.clone();
+    let graphs = wanted.graphs;
+    let sink = Sink(Arc::new(Shared { copy, graphs, batches, room: room.clone(), read, report }));
     let refused = move |error: BootstrapError<Infallible>| match error {
         BootstrapError::Storage(never) => match never {},
         BootstrapError::TooOld { .. } => {
@@ -87,10 +66,7 @@ pub async fn copy_versions<V: Views>(
     let bootstrap = Bootstrap::begin(env.clone(), me, views, sink, &[ALL_FACTS], LogIndex(0))
         .await
         .map_err(refused)?;
-    let copying = async move {
-        bootstrap.finish().await.map_err(refused)?;
-        Ok(LogIndex(shared.oldest.load(Ordering::Relaxed)))
-    };
+    let copying = async move { bootstrap.finish().await.map(drop).map_err(refused) };
     Ok((copying, Facts { batches: receiver, room, taken: false }))
 }
 
@@ -121,23 +97,18 @@ impl Facts {
     }
 }
 
-/// Chooses facts from their versions.
-type Select = Box<dyn Fn(&[FactVersion]) -> Vec<Fact> + Send + Sync>;
-
 /// Passes on what is copied.
 #[derive(Clone)]
 struct Sink(Arc<Shared>);
 
 struct Shared {
     copy: Unfinished,
-    select: Select,
+    graphs: GraphPattern,
     /// Bounded by `room`, which can be awaited before a batch is complete.
     batches: mpsc::UnboundedSender<Vec<Fact>>,
     /// A permit for each batch that may be sent.
     room: Arc<Semaphore>,
     read: AtomicU64,
-    /// Versions that were deleted at or before this index may be missing.
-    oldest: AtomicU64,
     report: Box<dyn Fn(u64) + Send + Sync>,
 }
 
@@ -170,8 +141,7 @@ impl CopyDestination for Sink {
         self.clone()
     }
 
-    fn put_oldest(&self, oldest: LogIndex) -> Result<(), Infallible> {
-        self.0.oldest.fetch_max(oldest.0, Ordering::Relaxed);
+    fn put_oldest(&self, _: LogIndex) -> Result<(), Infallible> {
         Ok(())
     }
 
@@ -185,19 +155,20 @@ impl CopyDestination for Sink {
         versions: &[FactVersion],
         _: Vec<(TermId, Bytes)>,
     ) -> Result<(), Infallible> {
-        let Shared { select, batches, room, read, report, .. } = &*self.0;
-        let facts = select(versions);
+        let Shared { graphs, batches, room, read, report, .. } = &*self.0;
+        let live = versions.iter().filter(|(_, _, deleted)| deleted.is_none());
+        let count = live.clone().count() as u64;
+        let facts = live.map(|(fact, ..)| *fact).filter(|fact| graphs.matches(&fact.graph));
+        let facts = Vec::from_iter(facts);
         // Without a receiver, the export has failed, and this copy ends soon.
         if facts.is_empty() || batches.send(facts).is_err() {
             room.add_permits(1);
         }
-        let count = versions.iter().filter(|(_, _, deleted)| deleted.is_none()).count() as u64;
         report(read.fetch_add(count, Ordering::Relaxed) + count);
         Ok(())
     }
 
-    fn finish_copy(&self, _: Version, oldest: LogIndex) -> Result<(), Infallible> {
-        self.0.oldest.store(oldest.0, Ordering::Relaxed);
+    fn finish_copy(&self, _: Version, _: LogIndex) -> Result<(), Infallible> {
         Ok(())
     }
 }

@@ -79,7 +79,7 @@ pub async fn read<V: Views + Clone>(
         }
         None => {
             let (copying, facts) = facts::copy(env, views.clone(), wanted, report).await?;
-            (copying.map_ok(drop).right_future(), facts)
+            (copying.right_future(), facts)
         }
     };
     let mut joined = with_terms(env, views, wanted, facts);
@@ -118,7 +118,7 @@ async fn small_graph<V: Views + Clone>(
 }
 
 /// Looks up the terms of facts as they arrive.
-pub fn with_terms<V: Views>(
+fn with_terms<V: Views>(
     env: &Env,
     views: V,
     wanted: Wanted,
@@ -135,17 +135,15 @@ pub fn with_terms<V: Views>(
     }))
 }
 
-/// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph,
-/// from views that send pages.
+/// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph.
 pub fn graph_facts<'a>(
     env: &'a Env,
     fanout: &'a Fanout,
     wanted: Wanted,
     tally: &'a Tally,
 ) -> Option<FactPages<'a>> {
-    let send_pages = || fanout.all_support(Kind::ViewScan);
     let pattern = Pattern { subject: None, predicate: None, object: None, graph: wanted.graphs };
-    (matches!(wanted.graphs, GraphPattern::Named(_)) && send_pages())
+    matches!(wanted.graphs, GraphPattern::Named(_))
         .then(|| scan::pages(fanout, wanted.at, pattern, tally, move || env.now() + wanted.idle))
 }
 

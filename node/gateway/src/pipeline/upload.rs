@@ -324,9 +324,8 @@ async fn name_in_history(
     let has_all_counts = uploaded.facts_of_documents.len() == names.len();
     let counts = if has_all_counts { &uploaded.facts_of_documents[..] } else { &[uploaded.facts] };
     for (name, facts) in names.into_iter().zip(counts.iter().chain(std::iter::repeat(&0))) {
-        if let Some(receipt) = client.load_receipt(&load, name, *facts).await? {
-            transaction.insert(receipt, Some(Receipt::graph())).await?;
-        }
+        let receipt = client.load_receipt(&load, name, *facts).await?;
+        transaction.insert(receipt, Some(Receipt::graph())).await?;
     }
     // Views take the first receipt in the entry of a commit for that of its key, so these travel in
     // a part.

@@ -110,7 +110,7 @@ impl fmt::Display for Blocker {
                  new log is created. If the log's disks are missing, check their mounts and \
                  --data. If they are lost, run beam log recover to continue from the views. To \
                  start an empty database instead, stop these views and move their directories \
-                 away. Views of an older release count as having data until they are upgraded",
+                 away",
                 names(views)
             ),
             Self::WaitingForViews(views) => {

@@ -70,10 +70,9 @@ pub enum HeartbeatBody {
     Position,
     /// The sender no longer hears the leader. The answer is empty.
     Missed(Missed),
-    /// Retired, and refused: a leader of version 0.1.0 asks for a read lease.
-    Lease(#[serde(with = "form")] Vote),
-    /// Retired, and refused: a leader of version 0.2.0 does.
-    Promise(#[serde(with = "form")] Vote),
+    /// These two variants only keep the numbers of the next ones.
+    RetiredLease,
+    RetiredPromise,
     /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is
     /// empty.
     Stalled,

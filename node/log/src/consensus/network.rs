@@ -553,15 +553,11 @@ impl RaftNetworkV2<LogTypes> for Client {
     ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
         let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
         let lineage = *self.network.shared.lineage.borrow_watched();
-        let send = |body| self.ask(time_limit(&option), |envelope| RaftSnapshot { envelope, body });
-        let sending = async {
-            let Some(lineage) = lineage else { return send(encode(&body)).await };
-            match send(encode(&(&body, lineage))).await {
-                // A node of an older version refuses what follows the body.
-                Err(e) if e.code == Code::Invalid => send(encode(&body)).await,
-                answer => answer,
-            }
+        let body = match lineage {
+            Some(lineage) => encode(&(&body, lineage)),
+            None => encode(&body),
         };
+        let sending = self.ask(time_limit(&option), |envelope| RaftSnapshot { envelope, body });
         tokio::select! { biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
             answer = sending => {

@@ -35,8 +35,6 @@ pub(super) struct OldData {
 
 /// What a view node answers.
 enum Answer {
-    /// The node says that it has data, or is of an older release, which does not answer log nodes
-    /// and could not apply a new log either.
     HasData,
     IsEmpty,
     /// The node runs, and is opening its views.
@@ -82,7 +80,6 @@ async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
     match group.env.timeout(ANSWER_WITHIN, asking).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(e)) if e.code == Code::Unavailable => Answer::Starting,
-        Ok(Err(e)) if e.code == Code::UnknownKind => Answer::HasData,
         Ok(Err(_)) | Err(_) => Answer::Unknown,
     }
 }

@@ -192,10 +192,9 @@ impl Receive {
                     Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted"))
                 }
             },
-            HeartbeatBody::Lease(_) | HeartbeatBody::Promise(_) => Err(CallError::elsewhere(
-                Code::Unavailable,
-                "a leader of an earlier version gets no read lease",
-            )),
+            HeartbeatBody::RetiredLease | HeartbeatBody::RetiredPromise => {
+                Err(CallError::never(Code::Invalid, "this message is no longer in use"))
+            }
             HeartbeatBody::Renew(renewal) => {
                 call.reply(&encode(&self.member.promise(renewal))).await
             }

@@ -216,7 +216,7 @@ impl Timers {
     }
 }
 
-/// How late a heartbeat may be. Nodes of release 0.2.0 check their timers only at this interval.
+/// How late a heartbeat may be.
 fn tick(heartbeat: Duration) -> Duration {
     heartbeat * 13 / 64
 }

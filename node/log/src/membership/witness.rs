@@ -250,11 +250,7 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
         raft_id: witness.store.raft_id(),
         promised: witness.holding_for(node).promised,
     };
-    let known = match network.ask(node, &report, ANSWER_WITHIN).await {
-        // An older release remembers nothing.
-        Err(e) if e.code == Code::UnknownKind => LogWitnessReply::default(),
-        answer => answer?,
-    };
+    let known = network.ask(node, &report, ANSWER_WITHIN).await?;
     // Taken after the answer, so that it includes all that the answer can know of.
     let forgotten = if is_planted(Bug::OlderDiskUnnoticed) {
         None

@@ -98,10 +98,7 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     let deadline = env.now() + REPLY_TIMEOUT;
     let ask = async |node: &Name| {
         let reply = log.recover(node, &LogRecover { order: None }, deadline).await?;
-        let proof = match log.prove(node, places.clone(), deadline).await {
-            Err(e) if e.code == Code::UnknownKind => None,
-            proof => Some(proof?),
-        };
+        let proof = log.prove(node, places.clone(), deadline).await?;
         let left_dns = || CallError::never(Code::Unavailable, "DNS no longer names it");
         let datacenter = directory.find(node).ok_or_else(left_dns)?.datacenter;
         Ok::<_, CallError>(LogNodeState { datacenter, reply, proof })

@@ -66,7 +66,7 @@ impl<'a> Copies<'a> {
             };
             let (info, Version { epoch, index }) = (&log.reply.status.info, view.place.version);
             let (is_current, last) = (Some(epoch) == info.epoch, info.last.unwrap_or_default());
-            let standing = standing(log, number, view, committed);
+            let standing = log.proof.standings.get(number).copied().unwrap_or(Standing::Foreign);
             let relation = match standing {
                 Standing::Holds | Standing::Truncated => Relation::Within,
                 Standing::NotYet if is_current && !has_majority => Relation::Ahead,
@@ -76,7 +76,7 @@ impl<'a> Copies<'a> {
                 Standing::Newer | Standing::Foreign => Relation::Apart,
             };
             // A leader never replaces its own entries, so its later entry proves the earlier one.
-            let last_leader = log.proof.as_ref().and_then(|proof| proof.last_leader);
+            let last_leader = log.proof.last_leader;
             let has_same_leader = view.place.leader.is_some() && view.place.leader == last_leader;
             if is_current
                 && (standing == Standing::Holds || (relation == Relation::Ahead && has_same_leader))
@@ -122,7 +122,7 @@ impl<'a> Copies<'a> {
     ) -> Option<(LogIndex, LogIndex)> {
         let Version { epoch, index } = view.place.version;
         let epochs = &log.reply.status.epochs;
-        if let Some(base) = log.proof.as_ref().and_then(|proof| proof.lineage?.base)
+        if let Some(base) = log.proof.lineage.and_then(|lineage| lineage.base)
             && relation != Relation::Apart
             && base.is_in_history_of(epoch, epochs)
             && view.has(base.version.index)
@@ -207,21 +207,6 @@ impl<'a> Copies<'a> {
             views: nodes_of(having(index)),
             is_apart,
         })
-    }
-}
-
-/// What a log node says of a view. For a node of an older release, it follows from epochs and
-/// indexes alone.
-fn standing(log: &LogNodeState, number: usize, view: &ViewData, committed: LogIndex) -> Standing {
-    if let Some(standing) = log.proof.as_ref().and_then(|proof| proof.standings.get(number)) {
-        return *standing;
-    }
-    let Version { epoch, index } = view.place.version;
-    match shared_up_to(&log.reply.status.epochs, epoch) {
-        None => Standing::Foreign,
-        Some(shared) if index > shared => Standing::Lost,
-        Some(_) if index > committed => Standing::NotYet,
-        Some(_) => Standing::Holds,
     }
 }
 

@@ -31,7 +31,7 @@ impl<'a> Responding<'a> {
     }
 
     pub fn lineage(&self) -> Option<Lineage> {
-        self.state.proof.as_ref()?.lineage
+        self.state.proof.lineage
     }
 }
 
@@ -53,14 +53,8 @@ impl<'a> Logs<'a> {
         let with_log = || all.iter().copied().filter(|node| node.epoch().is_some());
         // openraft's order. One term can have two leaders, of which the one with the higher Raft id
         // is the later.
-        let leaders_are_known = with_log().all(|node| node.state.proof.is_some());
         let rank = |node: &Responding<'a>| {
-            let leader = node
-                .state
-                .proof
-                .as_ref()
-                .and_then(|proof| proof.last_leader)
-                .filter(|_| leaders_are_known);
+            let leader = node.state.proof.last_leader;
             let newness =
                 (node.epoch(), node.state.reply.status.last_term, leader, node.info().last);
             (newness, Reverse(node.info().first), node.name)

@@ -113,8 +113,7 @@ pub enum NoRecovery {
     TwoLogs { a: Name, log_a: LogIdentity, b: Name, log_b: LogIdentity },
     /// Views follow the log, and others hold a version of another history.
     TwoDatabases { following: Vec<Name>, version: Version, apart: Vec<Name> },
-    /// Only views have this version, and a node that is needed to continue from it is of an older
-    /// release.
+    /// Only views have this version, and an older release has not recorded its command format.
     OlderRelease { version: Version },
     /// A node has not carried out an earlier plan yet.
     OtherPlanPending { node: Name, token: u64 },
@@ -224,13 +223,8 @@ impl Planner<'_> {
     fn continue_log(&self, newest: Responding<'_>) -> Plan {
         let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
         let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
-        let part = match newest.state.proof {
-            Some(_) if is_planted(Bug::RecoveryKeepsOtherReaders) => {
-                RecoverPart::Continue { epoch, committed: last }
-            }
-            Some(_) => RecoverPart::Continue { epoch, committed },
-            None => RecoverPart::Refound { epoch },
-        };
+        let kept = if is_planted(Bug::RecoveryKeepsOtherReaders) { last } else { committed };
+        let part = RecoverPart::Continue { epoch, committed: kept };
         let mut warnings = vec![Warning::EntriesLost { after: last }];
         if last > committed {
             warnings.push(Warning::MaybeUncommitted { count: last.0 - committed.0, last });
@@ -253,8 +247,8 @@ impl Planner<'_> {
     fn continue_views(&self, whole: &Whole) -> Result<Plan, NoRecovery> {
         let Whole { version, log, format, views, is_apart } = whole.clone();
         // An empty node, if there is one: it has nothing to archive before the epoch exists.
-        let able = self.logs.all.iter().copied().filter(|node| node.state.proof.is_some());
-        let founder = able.min_by_key(|node| (node.epoch().is_some(), node.name));
+        let founder =
+            self.logs.all.iter().copied().min_by_key(|node| (node.epoch().is_some(), node.name));
         let (founder, format) = founder.zip(format).ok_or(NoRecovery::OlderRelease { version })?;
         let epoch = self.new_epoch(founder, Some(version));
         let mut epochs = match self.logs.newest {

@@ -25,8 +25,8 @@ pub struct Survey {
 pub struct LogNodeState {
     pub datacenter: Name,
     pub reply: LogRecoverReply,
-    /// With a standing for each of [`Survey::views`]. None from a node of an older release.
-    pub proof: Option<LogProveReply>,
+    /// With a standing for each of [`Survey::views`].
+    pub proof: LogProveReply,
 }
 
 /// What a view holds.
@@ -34,8 +34,8 @@ pub struct LogNodeState {
 pub struct ViewData {
     pub node: Name,
     pub serves: Vec<Served>,
-    /// The last entry that it has applied. It has no format if the node is of an older release,
-    /// which cannot go back or continue without its log.
+    /// The last entry that it has applied. It has no format if an older release has applied
+    /// it. Such a view cannot continue without its log.
     pub place: Place,
     /// The oldest index that it can read.
     pub oldest: LogIndex,

@@ -113,7 +113,6 @@ fn raft_messages_keep_their_bytes() {
             "missed",
             own(HeartbeatBody::Missed(Missed { vote: vote(3), last: Some(id(8)), may_lead: true })),
         ),
-        ("promise", own(HeartbeatBody::Promise(vote(3)))),
         ("flushed", own(Flushed { vote: vote(3), last: Some(id(8)) })),
         ("position", own(Position { vote: vote(3), leads: Some(leads) })),
         ("vote", own(VoteBody::Vote(candidacy(false)))),

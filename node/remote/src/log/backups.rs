@@ -19,17 +19,13 @@ impl RemoteLog {
         self.backup_details(deadline).await.map(Backups::from)
     }
 
-    /// All that the responding log nodes know of backups. Nodes of older releases know less, or no
-    /// backups.
+    /// All that the responding log nodes know of backups.
     pub async fn backup_details(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
         let mut known = Vec::new();
         let mut failure = no_log_node();
         for (_, answer) in self.ask_all(&LogBackupDetails { archived: None }, deadline).await {
             match answer {
                 Ok(backups) => known.push(backups),
-                Err(error) if error.code == Code::UnknownKind => {
-                    known.push(DetailedBackups::default())
-                }
                 Err(error) => failure = error,
             }
         }

@@ -40,8 +40,6 @@ const GRACE: Duration = Duration::from_millis(125);
 const FIRST_CONTACT_WITHIN: Duration = Duration::from_millis(700);
 /// The pause before a node is asked again whose reports have failed.
 const AFTER_FAILURE: Duration = Duration::from_millis(200);
-/// The same for a node of an earlier version, which makes no reports until it is upgraded.
-const AFTER_UNKNOWN: Duration = Duration::from_secs(10);
 /// How often lost connections to log nodes are opened again.
 const CONNECT_EVERY: Duration = Duration::from_secs(1);
 
@@ -171,10 +169,8 @@ impl RemoteLog {
                     "log node {} does not report whether it is in contact: {e}",
                     node.node
                 );
-                // A node of an earlier version has at least answered.
-                let is_older = e.code == Code::UnknownKind;
-                out.emit(is_older).await;
-                self.env.sleep(if is_older { AFTER_UNKNOWN } else { AFTER_FAILURE }).await;
+                out.emit(false).await;
+                self.env.sleep(AFTER_FAILURE).await;
             }
         }))
     }

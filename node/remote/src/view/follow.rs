@@ -67,9 +67,8 @@ async fn listen(shared: &Shared, address: &NodeAddress, heard: &mut bool) -> Res
     let mut reports =
         pin!(peer.call(&ViewInstances { watch: true }, CallOptions { deadline: None }).await?);
     if let Some(record) = shared.record(&address.node) {
-        // The node may have restarted with other data, or with another program.
+        // The node may have restarted with other data.
         record.set_log(None);
-        record.set_support(peer.support().clone());
     }
     let mut round_trip = Duration::MAX;
     loop {

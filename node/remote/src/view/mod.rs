@@ -114,10 +114,3 @@ pub struct View {
     /// What the caller has measured.
     pub record: Arc<Record>,
 }
-
-impl View {
-    /// Whether its node knows a kind of call.
-    pub fn supports(&self, kind: Kind) -> bool {
-        self.record.support().has(kind)
-    }
-}

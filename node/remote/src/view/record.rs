@@ -3,7 +3,6 @@
 use super::View;
 use beam_wire::env::Env;
 use beam_wire::message::log::LogIdentity;
-use beam_wire::message::support::Support;
 use beam_wire::resilience::{HedgePolicy, Latency, LatencyOptions};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -48,7 +47,6 @@ fn latency(assumed: Duration) -> Latency {
 
 /// What a caller has measured of a view. Latencies are those of the first chunk.
 pub struct Record {
-    support: Mutex<Arc<Support>>,
     log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
     round_trip_us: AtomicU32,
@@ -61,21 +59,11 @@ impl Record {
     pub fn new(home: bool) -> Record {
         let assumed = Duration::from_millis(if home { 30 } else { 250 });
         Record {
-            support: Mutex::new(Arc::new(Support::current())),
             log: Mutex::default(),
             in_flight: AtomicU32::new(0),
             round_trip_us: AtomicU32::new(0),
             latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))),
         }
-    }
-
-    /// The calls that its node has named in the handshake.
-    pub fn support(&self) -> Arc<Support> {
-        self.support.lock().expect("no holder panics").clone()
-    }
-
-    pub(super) fn set_support(&self, support: Arc<Support>) {
-        *self.support.lock().expect("no holder panics") = support;
     }
 
     /// The log that its views follow, if that was asked since the node started.

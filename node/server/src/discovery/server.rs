@@ -286,7 +286,7 @@ mod tests {
             let found = directory.find(&node.name).unwrap();
             assert_eq!(
                 (found.datacenter, found.addresses),
-                (node.datacenter.clone(), vec![node.address])
+                (node.datacenter.clone(), vec![node.address()])
             );
         }
         let views = directory.nodes(Role::View, &NodeName::new("ie").unwrap());

@@ -52,8 +52,7 @@ impl ConfigChecks {
         call.reply(&NodeConfigReply { reports }).await
     }
 
-    /// Skips the nodes of older releases, and those that do not respond, which the status of the
-    /// api node lists.
+    /// Skips the nodes that do not respond, which the status of the api node lists.
     async fn ask_all(&self) -> Vec<ConfigReport> {
         let connecting = self.directory.all_nodes().into_iter().map(|node| async move {
             self.env
@@ -75,7 +74,7 @@ impl ConfigChecks {
     async fn report(&self, reached: &[(Name, SocketAddr)]) -> ConfigReport {
         let mut doubtful = self.directory.all_nodes();
         doubtful.retain(|known| {
-            reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(at))
+            reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(&(*at).into()))
         });
         ConfigReport {
             node: self.node.clone(),
@@ -118,7 +117,7 @@ impl ConfigChecks {
                 Ok(checked) => checked.err()?.message,
                 Err(_) => {
                     let addresses: Vec<String> =
-                        node.addresses().map(|address| address.to_string()).collect();
+                        node.addresses.iter().map(ToString::to_string).collect();
                     format!("{}: timed out", addresses.join(", "))
                 }
             };

@@ -48,7 +48,7 @@ impl Spare {
             }
 
             let known = self.log.exchange_repairs(Repairs::default()).await;
-            // Log nodes of an earlier release keep no record.
+            // A standby keeps no record.
             if known.shortfall.is_some_and(|error| error.code != beam_wire::Code::UnknownKind) {
                 watch = Watch::default();
                 continue;

@@ -128,7 +128,7 @@ impl Trust {
                     tracing::debug!("{} has refused a renewed certificate: {why}", hello.name);
                     now + OFFER_AGAIN_AFTER
                 }),
-                // An older version, or a tool that uses the certificate of a node.
+                // A tool that uses the certificate of a node.
                 Err(error) if error.code == Code::UnknownKind => None,
                 Err(error) => {
                     tracing::debug!(

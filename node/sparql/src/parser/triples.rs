@@ -59,8 +59,7 @@ impl Parser<'_> {
                 self.take(".")?;
             } else {
                 self.template_triples(template)?;
-                // Released versions have taken a missing dot here, and updates that rely on it must
-                // keep working.
+                // The dot may be left out before a new subject.
                 if !self.begins_subject() {
                     self.dot()?;
                 }

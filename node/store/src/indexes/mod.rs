@@ -42,73 +42,44 @@ use std::collections::{BTreeMap, BTreeSet};
 const SMALL_LAYER_FACTOR: u64 = 16;
 const TABLES: [Table; 2] = [Table::Live(Order::Opsg), Table::Past(Order::Opsg)];
 
-/// A kind of index. The definitions of each kind have a version of their own, since api nodes of
-/// version 0.1.0 announce only text indexes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum IndexKind {
-    /// Text indexes.
-    Text,
-    /// Spatial indexes.
-    Spatial,
-}
-
-impl IndexKind {
-    /// All kinds.
-    pub const ALL: [IndexKind; 2] = [IndexKind::Text, IndexKind::Spatial];
-
-    fn has(self, index: &IndexDefinition) -> bool {
-        match index {
-            IndexDefinition::Text(_) => self == IndexKind::Text,
-            IndexDefinition::Spatial(_) => self == IndexKind::Spatial,
-        }
-    }
-}
-
 /// What a store remembers of indexes while it is open.
 #[derive(Default)]
 pub(super) struct Indexing {
     /// The newest definitions that the store has heard of. Until then, its files show which indexes
     /// there are.
-    defined: BTreeMap<(DatabaseId, IndexKind), (Version, Vec<IndexDefinition>)>,
+    defined: BTreeMap<DatabaseId, (Version, Vec<IndexDefinition>)>,
     /// The file that is being written, and the rows that were read for it.
     building: Option<(Label, u64)>,
 }
 
 impl Store {
-    /// Notes all definitions of some kinds that a version has. Jobs then write and remove files.
-    pub fn define_indexes(&self, at: Version, kinds: &[IndexKind], indexes: &[IndexDefinition]) {
+    /// Notes all definitions that a version has. Jobs then write and remove files.
+    pub fn define_indexes(&self, at: Version, indexes: &[IndexDefinition]) {
         if self.held().ranges(Space::Object) != self.held().ranges(Space::Term) {
             return;
         }
         let defined = &mut lock(&self.indexing).defined;
-        for kind in kinds {
-            let key = (self.database(), *kind);
-            if defined.get(&key).is_some_and(|(known, _)| *known >= at) {
-                continue;
-            }
-            let of_kind = Vec::from_iter(indexes.iter().copied().filter(|index| kind.has(index)));
-            if defined.get(&key).is_none_or(|(_, before)| *before != of_kind) {
-                self.note_changed(&[self.database()]);
-            }
-            defined.insert(key, (at, of_kind));
+        let before = defined.get(&self.database());
+        if before.is_some_and(|(known, _)| *known >= at) {
+            return;
         }
+        if before.is_none_or(|(_, before)| before != indexes) {
+            self.note_changed(&[self.database()]);
+        }
+        defined.insert(self.database(), (at, indexes.to_vec()));
     }
 
     /// Forgets the definitions of the databases that a catalog does not have any more.
     pub(super) fn forget_indexes_except(&self, catalog: &Catalog) {
-        lock(&self.indexing).defined.retain(|(database, _), _| catalog.get(*database).is_some());
+        lock(&self.indexing).defined.retain(|database, _| catalog.get(*database).is_some());
     }
 
     pub(super) fn indexes(&self, state: &State) -> Vec<IndexDefinition> {
         let defined = &lock(&self.indexing).defined;
-        let mut indexes = BTreeSet::new();
-        for kind in IndexKind::ALL {
-            let of_files = state.indexes.iter().map(|file| file.content.label.index());
-            match defined.get(&(self.database(), kind)) {
-                Some((_, heard)) => indexes.extend(heard.iter().copied()),
-                None => indexes.extend(of_files.filter(|index| kind.has(index))),
-            }
-        }
+        let indexes: BTreeSet<_> = match defined.get(&self.database()) {
+            Some((_, heard)) => heard.iter().copied().collect(),
+            None => state.indexes.iter().map(|file| file.content.label.index()).collect(),
+        };
         indexes.into_iter().collect()
     }
 

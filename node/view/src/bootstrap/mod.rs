@@ -2,7 +2,7 @@
 //! log from there.
 //!
 //! A replica with the same ranges sends its files ([`image`]). One with other ranges writes and
-//! sends a [`cut`] of them. Views of older releases, and those without room for a cut, send rows,
+//! sends a [`cut`] of them. Views without room for a cut, send rows,
 //! which become segments as they arrive.
 //!
 //! Rows are received by [`beam_remote::copy`], with the store as its [`target`]. Once the view

@@ -5,7 +5,7 @@ use super::ViewData;
 use crate::lookup::{At, Lookup, Request};
 use beam_engine::{Clears, Data, Reads};
 use beam_segments::Order;
-use beam_store::{IndexKind, StorageError};
+use beam_store::StorageError;
 use beam_wire::fact::Pattern;
 use beam_wire::settings::{IndexDefinition, QuerySettings, RESERVED};
 use beam_wire::{LogIndex, Range, Space};
@@ -86,7 +86,7 @@ impl ViewData {
         let indexes =
             self.service.memo().indexes.at(self, &INDEX_PATHS, || self.read_index_definitions())?;
         if self.is_newest() {
-            self.service.store.define_indexes(self.at, &IndexKind::ALL, &indexes);
+            self.service.store.define_indexes(self.at, &indexes);
         }
         Ok(indexes)
     }

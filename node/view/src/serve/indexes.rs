@@ -2,7 +2,6 @@
 
 use super::service::ViewService;
 use crate::refusal::Refusal;
-use beam_store::IndexKind;
 use beam_wire::message::indexes::{BuildProgress, ViewAllIndexes};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, DatabaseId};
@@ -13,11 +12,10 @@ pub(super) async fn define(
     database: DatabaseId,
     mut call: Handle<ViewAllIndexes>,
 ) -> Result<(), CallError> {
-    let ViewAllIndexes { at, indexes, options } = call.request.clone();
-    let kinds: &[_] = if options.has_only_texts { &[IndexKind::Text] } else { &IndexKind::ALL };
+    let ViewAllIndexes { at, indexes } = call.request.clone();
     let services = Vec::from_iter(services.into_iter().map(|service| service.of(database)));
     services.first().ok_or(Refusal::NoData)?;
-    services.iter().for_each(|service| service.store.define_indexes(at, kinds, &indexes));
+    services.iter().for_each(|service| service.store.define_indexes(at, &indexes));
 
     let mut all = Vec::new();
     for index in indexes {

@@ -7,7 +7,7 @@ use crate::serve::service::ViewService;
 use crate::status::SharedStatus;
 use beam_engine::{Dictionary, Indexes, Proposed};
 use beam_geo::Bounds;
-use beam_store::{Group, IndexKind, Progress};
+use beam_store::{Group, Progress};
 use beam_wire::env::sim::SimDns;
 use beam_wire::env::{Control, Env};
 use beam_wire::message::indexes::BuildProgress;
@@ -115,11 +115,7 @@ fn service(store: &Store, applier: &Applier, serves: &[Served]) -> ViewService {
 }
 
 fn define(store: &Store, at: u64) {
-    store.define_indexes(
-        model::version(at),
-        &IndexKind::ALL,
-        &[IndexDefinition::Spatial(predicate())],
-    );
+    store.define_indexes(model::version(at), &[IndexDefinition::Spatial(predicate())]);
 }
 
 fn progress(store: &Store) -> BuildProgress {
@@ -307,10 +303,9 @@ async fn an_index_follows_its_definition_and_reports_damage() {
     let files = index_files(directory.path());
     assert_eq!(files.len(), store.snapshot().segments().count());
 
-    // An api node of version 0.1.0 announces only its text indexes.
     let text =
         IndexDefinition::Text(TextIndex { predicate: predicate(), analyzer: Analyzer::Keyword });
-    store.define_indexes(model::version(4), &[IndexKind::Text], &[text]);
+    store.define_indexes(model::version(4), &[text, IndexDefinition::Spatial(predicate())]);
     store.merge_all(true).unwrap();
     assert_eq!(index_files(directory.path()).len(), 2 * files.len());
 
@@ -322,7 +317,7 @@ async fn an_index_follows_its_definition_and_reports_damage() {
     std::fs::write(largest, bytes).unwrap();
     assert_eq!(data(3).count_in_windows(predicate(), &windows).await.unwrap(), Some(vec![7]));
 
-    store.define_indexes(model::version(5), &IndexKind::ALL, &[]);
+    store.define_indexes(model::version(5), &[]);
     store.merge_all(true).unwrap();
     assert!(index_files(directory.path()).is_empty());
 }

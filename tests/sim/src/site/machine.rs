@@ -64,7 +64,7 @@ impl Machine {
         let machine = Machine {
             name: node.name.clone(),
             datacenter: node.datacenter.clone(),
-            address: node.address,
+            address: node.bind(),
             host: site.world.host(node.name.as_str()),
             settings: Settings::draw(&site.scenario, &node.name),
             roles: node.roles.clone(),

@@ -123,7 +123,7 @@ fn mistype_port(topology: &mut Topology, node: &str) {
         .nodes
         .iter_mut()
         .filter(|known| known.name == name(node))
-        .for_each(|known| known.address.set_port(9));
+        .for_each(|known| known.address = known.address.with_port(9));
 }
 
 fn write_file(site: &Site, topology: &Topology) -> Result<PathBuf> {

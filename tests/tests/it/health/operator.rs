@@ -214,10 +214,10 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
 /// Repairs the links of one node only, so that a remedy that names the wrong node does not help.
 fn repair_network(site: &Site, node: &Name) -> Result<()> {
     let (topology, net) = (&site.cluster.topology, site.cluster.world.net());
-    let address = topology.node(node).context("it is in the topology")?.address;
+    let address = topology.node(node).context("it is in the topology")?.bind();
     for other in &topology.nodes {
-        net.mend(address, other.address);
-        net.mend(other.address, address);
+        net.mend(address, other.bind());
+        net.mend(other.bind(), address);
     }
     Ok(())
 }

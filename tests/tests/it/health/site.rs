@@ -168,7 +168,7 @@ impl Site {
     }
 
     pub fn address(&self, node: &str) -> SocketAddr {
-        self.cluster.topology.node(&name(node)).expect("a node of the topology").address
+        self.cluster.topology.node(&name(node)).expect("a node of the topology").bind()
     }
 
     /// Cuts the network between a node and others.

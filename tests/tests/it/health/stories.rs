@@ -264,7 +264,7 @@ pub async fn an_api_node_is_down(setup: Setup) -> Result<Site> {
 pub async fn a_node_is_not_in_dns(setup: Setup) -> Result<Site> {
     let mut site = setup.start(without("view-or-1b")).await?;
     let like = site.cluster.topology.node(&name("view-or-1a")).context("a view")?.clone();
-    let address = SocketAddr::from(([10, 2, 3, 1], like.address.port()));
+    let address = SocketAddr::from(([10, 2, 3, 1], like.address.port())).into();
     site.edit_topology(|topology| {
         topology.nodes.push(Node { name: name("view-or-1b"), address, ..like })
     });

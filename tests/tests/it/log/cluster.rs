@@ -174,7 +174,14 @@ impl Cluster {
             let lie = lies.iter().find(|(of, _)| of == host);
             let address = lie.map_or(machine.address, |(_, at)| self.machines[*at].address);
             let (target, addresses) = (format!("{host}.{datacenter}.{ZONE}"), vec![address.ip()]);
-            SrvTarget { priority: 0, weight: 1, port: address.port(), target, addresses }
+            SrvTarget {
+                priority: 0,
+                weight: 1,
+                port: address.port(),
+                target,
+                addresses,
+                alias: None,
+            }
         });
         let answer = SrvAnswer { targets: targets.collect(), ttl: Duration::from_secs(5) };
         self.world.dns().set(&service_name(NodeRole::Log, &name(datacenter), ZONE), Ok(answer));

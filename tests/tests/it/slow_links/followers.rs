@@ -11,7 +11,7 @@ impl Site {
     async fn pause_follower(&self, pause: Duration) -> Result<()> {
         self.env.sleep(seconds(1)).await;
         let node = self.cluster.topology.node(&name("log-ie")).context("ie has a log node")?;
-        self.cluster.world.net().stall(node.address, pause);
+        self.cluster.world.net().stall(node.bind(), pause);
         self.env.sleep(pause).await;
         Ok(())
     }

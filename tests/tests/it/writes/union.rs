@@ -60,7 +60,7 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
         SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let clients = cluster.clients(PATIENCE).await?;
     let [writer, deleter] = [0, 2].map(|number| &clients[&cluster.topology.datacenters[number]]);
-    let logs = Vec::from_iter(cluster.topology.nodes_with(Role::Log).map(|node| node.address));
+    let logs = Vec::from_iter(cluster.topology.nodes_with(Role::Log).map(|node| node.bind()));
     for other in &logs[..2] {
         cluster.world.net().set_link(*other, logs[2], Link { latency: ms(100), ..Link::default() });
     }

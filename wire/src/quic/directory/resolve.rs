@@ -4,6 +4,7 @@ use super::{DirectoryOptions, DirectoryState, NodeAddress};
 use crate::env::{DnsError, Env, SrvTarget};
 use crate::identity::Role;
 use crate::ids::Name;
+use crate::topology::Address;
 use crate::topology::{node_of_host, service_name};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -98,7 +99,7 @@ pub(super) fn nodes(
     before: &[NodeAddress],
 ) -> Vec<NodeAddress> {
     let mut nodes: BTreeMap<Name, NodeAddress> = BTreeMap::new();
-    for SrvTarget { priority, weight, port, target, addresses } in targets {
+    for SrvTarget { priority, weight, port, target, addresses, alias } in targets {
         let node = match node_of_host(&target, zone) {
             Some((node, at)) if at == *datacenter => node,
             _ => {
@@ -111,8 +112,9 @@ pub(super) fn nodes(
                 continue;
             }
         };
-        let mut addresses: Vec<SocketAddr> =
-            addresses.into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
+        let sockets = addresses.into_iter().map(|ip| Address::Ip(SocketAddr::new(ip, port)));
+        let mut addresses =
+            Vec::from_iter(sockets.chain(alias.map(|name| Address::Host { name, port })));
         if let Some(old) =
             before.iter().find(|old| old.node == node).filter(|_| addresses.is_empty())
         {

@@ -50,7 +50,7 @@ fn name(text: &str) -> Name {
 
 fn target(host: &str, port: u16, ips: &[&str]) -> SrvTarget {
     let addresses = ips.iter().map(|ip| ip.parse::<IpAddr>().unwrap()).collect();
-    SrvTarget { priority: 0, weight: 10, port, target: host.into(), addresses }
+    SrvTarget { priority: 0, weight: 10, port, target: host.into(), addresses, alias: None }
 }
 
 fn answer(targets: Vec<SrvTarget>) -> Result<SrvAnswer, DnsError> {
@@ -76,7 +76,7 @@ fn start(datacenters: &[&str]) -> (Env, Arc<Script>, impl Fn() -> Directory) {
 
 fn hosts(directory: &Directory, datacenter: &str) -> Vec<String> {
     let line = |node: NodeAddress| {
-        let addresses: Vec<String> = node.addresses.iter().map(SocketAddr::to_string).collect();
+        let addresses: Vec<String> = node.addresses.iter().map(ToString::to_string).collect();
         format!("{} {}", node.node, addresses.join(" "))
     };
     directory.nodes(Role::Log, &name(datacenter)).into_iter().map(line).collect()
@@ -277,7 +277,7 @@ async fn a_changed_topology_replaces_what_dns_has_not_named() {
     directory.ready(&env, LIMIT).await.unwrap();
 
     file.datacenters.retain(|datacenter| *datacenter != name("or"));
-    let in_file = file.node(&name("log-ie")).unwrap().address;
+    let in_file = file.node(&name("log-ie")).unwrap().address();
     let seen = directory.version();
     topology.set(file);
     directory.changed(seen).await;

@@ -1,8 +1,7 @@
 //! The handshake on a new connection: TLS, then a hello in each direction. Both sides check the
 //! other's certificate and hello before the connection is used.
 //!
-//! A second frame follows each hello, with the calls that its sender supports. Version 0.1.0
-//! neither sends nor reads it.
+//! A second frame follows each hello, with the calls that its sender supports.
 
 use super::{Peers, Target};
 use crate::codec;

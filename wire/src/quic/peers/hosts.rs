@@ -71,17 +71,11 @@ impl Resolved {
 }
 
 impl Hosts {
-    /// Replaces each placeholder of a host name by the addresses of that host. IP addresses take no
-    /// time.
-    pub async fn resolve(
-        &self,
-        env: &Env,
-        addresses: &[SocketAddr],
-        fallback: Fallback,
-    ) -> Resolved {
+    /// Replaces each host name by the addresses of that host. IP addresses take no time.
+    pub async fn resolve(&self, env: &Env, addresses: &[Address], fallback: Fallback) -> Resolved {
         let mut resolved = Resolved::default();
         let each =
-            join_all(addresses.iter().map(|address| self.resolve_one(env, *address, fallback)))
+            join_all(addresses.iter().map(|address| self.resolve_one(env, address, fallback)))
                 .await;
         for one in each {
             resolved.addresses.extend(one.addresses);
@@ -91,12 +85,13 @@ impl Hosts {
         resolved
     }
 
-    async fn resolve_one(&self, env: &Env, address: SocketAddr, fallback: Fallback) -> Resolved {
-        let Address::Host { name, port } = Address::from(address) else {
-            return Resolved { addresses: vec![address], ..Resolved::default() };
+    async fn resolve_one(&self, env: &Env, address: &Address, fallback: Fallback) -> Resolved {
+        let (name, port) = match address {
+            Address::Ip(ip) => return Resolved { addresses: vec![*ip], ..Resolved::default() },
+            Address::Host { name, port } => (name, *port),
         };
-        let known = if fallback == Fallback::LastKnown { self.known(&name) } else { Vec::new() };
-        let lookup = self.lookup(env, &name);
+        let known = if fallback == Fallback::LastKnown { self.known(name) } else { Vec::new() };
+        let lookup = self.lookup(env, name);
         let found = match known.is_empty() {
             true => lookup.await,
             false => env.timeout(KNOWN_WAIT, lookup).await.unwrap_or_else(|_| Err(no_answer())),
@@ -111,11 +106,11 @@ impl Hosts {
     }
 
     /// Whether `address` is `remote`, or is a host name that has led there.
-    pub fn leads_to(&self, address: SocketAddr, remote: SocketAddr) -> bool {
-        match Address::from(address) {
-            Address::Ip(address) => address == remote,
+    pub fn leads_to(&self, address: &Address, remote: SocketAddr) -> bool {
+        match address {
+            Address::Ip(address) => *address == remote,
             Address::Host { name, port } => {
-                port == remote.port() && self.known(&name).contains(&remote.ip())
+                *port == remote.port() && self.known(name).contains(&remote.ip())
             }
         }
     }

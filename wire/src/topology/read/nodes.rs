@@ -25,14 +25,14 @@ pub(super) fn nodes(
 ) -> Nodes {
     let known: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();
     let mut nodes: Vec<Node> = Vec::new();
-    let mut taken: BTreeMap<SocketAddr, Name> = BTreeMap::new();
+    let mut taken: BTreeMap<Address, Name> = BTreeMap::new();
     let mut spares = Vec::new();
     for section in root.sections("node") {
         let Some(node) = node(faults, section, &known, &mut spares) else { continue };
         let Located { value: node, span } = node;
         if nodes.iter().any(|other| other.name == node.name) {
             faults.add(&span, format!("duplicate node {}", node.name));
-        } else if let Some(other) = taken.insert(node.address, node.name.clone()) {
+        } else if let Some(other) = taken.insert(node.address(), node.name.clone()) {
             let address = node.address();
             faults.add(
                 &span,
@@ -175,7 +175,7 @@ fn node(
         datacenter: datacenter?.value,
         roles,
         serves,
-        address: SocketAddr::from(&address?.value),
+        address: address?.value,
         bind: bind.map(|bind| bind.value),
     };
     Some(Located { value: node, span })

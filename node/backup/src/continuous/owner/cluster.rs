@@ -42,14 +42,6 @@ impl Cluster {
         let deadline = env.now() + ANSWER_WITHIN;
         let proofs = join_all(nodes.iter().map(|at| log.prove(&at.node, Vec::new(), deadline)));
         let (proofs, backups) = join(proofs, log.backup_details(deadline)).await;
-        if proofs
-            .iter()
-            .all(|proof| proof.as_ref().is_err_and(|error| error.code == Code::UnknownKind))
-        {
-            let message =
-                "the log nodes are of a release without continuous backups: upgrade them first";
-            return Err(CallError::never(Code::Unsupported, message).into());
-        }
 
         let proofs = || proofs.iter().flatten().filter(|proof| proof.epoch == Some(epoch));
         let lineage = proofs().find_map(|proof| proof.lineage);
@@ -135,15 +127,13 @@ impl Cluster {
         .await
     }
 
-    /// One log node is enough, since the others learn it from that one. Nodes of older releases
-    /// cannot keep an ownership.
+    /// One log node is enough, since the others learn it from that one.
     async fn note(&self, ownership: Ownership) -> Result<()> {
         let update = LogBackupUpdate::Ownership(self.url.clone(), ownership);
         let mut failure = None;
         for (_, answer) in self.log.ask_all(&update, self.env.now() + ANSWER_WITHIN).await {
             match answer {
                 Ok(_) => return Ok(()),
-                Err(error) if error.code == Code::UnknownKind => {}
                 Err(error) => failure = Some(error),
             }
         }

@@ -111,7 +111,7 @@ impl Database for Gateway {
     }
 
     async fn query(&self, query: &Sparql<'_>, at: &At) -> Result<Box<dyn Results>> {
-        let mut url = statements::url(self, self.url_at("sparql", at), query).await?;
+        let mut url = statements::url(self.url_at("sparql", at), query)?;
         url.query_pairs_mut().append_pair("notice", "true");
         let response = self.read(self.query_for_result(url, query.written.complete())).await?;
 
@@ -123,7 +123,7 @@ impl Database for Gateway {
     }
 
     async fn plan(&self, query: &Sparql<'_>, at: &At, analyze: bool) -> Result<QueryPlan> {
-        let mut url = statements::url(self, self.url_at("api/plan", at), query).await?;
+        let mut url = statements::url(self.url_at("api/plan", at), query)?;
         url.query_pairs_mut().append_pair("analyze", &analyze.to_string());
         plan::plan(self, self.query_request(url, query.written.complete())).await
     }

@@ -55,11 +55,9 @@ async fn has_node(gateway: &Gateway, label: &str) -> Result<bool> {
     Ok(*results::receive(gateway, response, At::latest()).await?.shape() == Shape::Boolean(true))
 }
 
-/// A gateway of release 0.2.0 has no such route, and its database no contexts.
 async fn stored_contexts(gateway: &Gateway) -> StoredContexts {
     match gateway.read(gateway.request(Method::GET, gateway.url("api/contexts", &[]))).await {
         Ok(response) => json(gateway, response).await.map_err(|error| format!("{error:#}")),
-        Err(failure) if failure.status == Some(StatusCode::NOT_FOUND) => Ok(Default::default()),
         Err(failure) => Err(failure.why),
     }
 }

@@ -1,18 +1,16 @@
 //! Puts the options of a query or an update into the URL of its request.
 
 use super::{Gateway, json, version_of};
-use crate::client::{At, Notice, Sparql, Updated};
-use anyhow::{Result, ensure};
+use crate::client::{Notice, Sparql, Updated};
+use anyhow::Result;
 use beam_client::{Effect, Statement};
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde::Deserialize;
-use serde_json::Value;
 use url::Url;
 
-/// Adds the options of a request to a URL. Fails if its text has a mistake, or if the gateway would
-/// ignore an option.
-pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Url> {
+/// Adds the options of a request to a URL. Fails if its text has a mistake.
+pub fn url(url: Url, request: &Sparql<'_>) -> Result<Url> {
     // The gateway would count places in the text with its added prefixes, and would resolve
     // relative IRIs against its own URL.
     if let Some(mistake) = request.written.mistake() {
@@ -22,10 +20,7 @@ pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Ur
     let statement = &request.statement;
     let mut url = with_visible_facts(url, statement);
     if statement.deletes_from_all_graphs {
-        require_current(gateway, "--delete-from-all-graphs").await?;
         url.query_pairs_mut().append_pair("delete-from-all-graphs", "true");
-    } else if !statement.bindings.is_empty() {
-        require_current(gateway, "--bind").await?;
     }
     if statement.allows_unused_bindings {
         url.query_pairs_mut().append_pair("allow-unused-bindings", "true");
@@ -49,21 +44,6 @@ pub fn with_visible_facts(mut url: Url, statement: &Statement) -> Url {
     url
 }
 
-/// Fails for a gateway of version 0.1.0, which ignores the parameters that it does not know. `flag`
-/// needs a later one.
-async fn require_current(gateway: &Gateway, flag: &str) -> Result<()> {
-    let mut url = gateway.url_at("sparql", &At::recent());
-    url.query_pairs_mut().append_pair("$probe", "true");
-    let response =
-        gateway.read(gateway.query_request(url, "ASK { FILTER(?probe) }".into())).await?;
-    let result: Value = json(gateway, response).await?;
-    ensure!(
-        result["boolean"] == true,
-        "the gateway is too old for {flag}. Nothing was run: upgrade the gateway"
-    );
-    Ok(())
-}
-
 /// What a gateway says of an update. One that was sent twice is not counted.
 #[derive(Deserialize)]
 struct Outcome {
@@ -76,7 +56,7 @@ struct Outcome {
 
 pub async fn update(gateway: &Gateway, update: &Sparql<'_>, archived: bool) -> Result<Updated> {
     let request = gateway
-        .request(Method::POST, url(gateway, gateway.url_with_limit("sparql"), update).await?)
+        .request(Method::POST, url(gateway.url_with_limit("sparql"), update)?)
         .header(CONTENT_TYPE, "application/sparql-update")
         .header(
             "prefer",

@@ -39,7 +39,6 @@ enum Receipt {
     /// Other nodes will pass the certificates on.
     Unreachable(String),
     Refused(String),
-    TooOld,
 }
 
 impl Cluster {
@@ -134,7 +133,6 @@ impl Receipt {
             Ok(refused) if refused.is_empty() => Receipt::Stored,
             Ok(refused) => Receipt::Refused(refused.join("; ")),
             Err(error) => match error.code {
-                Code::UnknownKind => Receipt::TooOld,
                 Code::Denied | Code::Internal => Receipt::Refused(error.message),
                 _ => Receipt::Unreachable(error.message),
             },
@@ -178,10 +176,6 @@ impl Publication {
             Receipt::Refused(why) => {
                 Some(format!("{node} does not take the renewed certificates: {why}"))
             }
-            Receipt::TooOld => Some(format!(
-                "{node} runs a release that takes no renewals: upgrade it, or copy {node}.pem to \
-                 it"
-            )),
         };
         self.0.iter().filter_map(error).collect()
     }
@@ -192,7 +186,6 @@ impl Publication {
                 Receipt::Stored => ("stored", None),
                 Receipt::Unreachable(why) => ("unreachable", Some(why)),
                 Receipt::Refused(why) => ("refused", Some(why)),
-                Receipt::TooOld => ("too_old", None),
             };
             json!({ "node": node.as_str(), "state": state, "error": error })
         };

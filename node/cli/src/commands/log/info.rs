@@ -71,12 +71,10 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
             let documents = nodes.iter().zip(&infos).map(|(node, info)| document(&node.node, info));
             let nodes = documents.collect::<Vec<_>>();
             let truncation = truncation.map(|(truncation, options)| truncation.document(&options));
-            // `kept_for` is the name of the first release.
             let document = json!({
                 "version": 1,
                 "nodes": nodes,
                 "retention": truncation,
-                "kept_for": retention,
             });
             println!("{}", serde_json::to_string_pretty(&document)?);
         }

@@ -209,7 +209,6 @@ fn document(source: &LogStatusReply, rows: &[Row], warnings: &[String]) -> serde
             "matched": row.member.matched.map(|m| m.0),
             "lag": row.lag,
             "responds": row.disk_full.is_some(),
-            "answers": row.disk_full.is_some(),
             "full": row.disk_full,
             "drained": row.drained,
             "round_trip_us": row.round_trip_us,

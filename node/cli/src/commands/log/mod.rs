@@ -141,7 +141,6 @@ enum Command {
         connection: Connection,
     },
     /// Delete all entries before an index, on every log node. Api nodes do so automatically
-    #[command(alias = "discard")]
     Truncate {
         /// The lowest index to keep
         #[arg(value_name = "INDEX")]

@@ -133,7 +133,6 @@ fn document(reports: &[NodeReport], warnings: &[String]) -> serde_json::Value {
             "applied": status.applied.0,
             "committed": status.committed.0,
             "behind": lag,
-            "lag": lag,
             "oldest": status.oldest.0,
             "copied": view.copied,
             "facts": status.facts,

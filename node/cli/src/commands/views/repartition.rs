@@ -147,9 +147,7 @@ fn document(plan: &Plan, done: bool) -> serde_json::Value {
             "partitions": describe(&target.serves),
             "topology": topology_lines(&target.serves),
             "held": target.is_held,
-            "has": target.is_held,
             "needs_bytes": target.needs_bytes,
-            "takes_bytes": target.needs_bytes,
             "free_bytes": target.free_bytes,
         })
     };

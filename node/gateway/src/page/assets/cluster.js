@@ -111,7 +111,7 @@ function nodeRow({ node: name, up, reads, writes }, role, status, leader) {
   }
   const facts = report.facts === null ? "" : `${count(report.facts, "fact")}, `;
   row.note ??= `${facts}durable up to ${number(report.durable)}`;
-  const progress = `at ${number(report.applied)} · lag ${number(report.lag)}`;
+  const progress = `at ${number(report.applied)} · lag ${number(report.behind)}`;
   if (report.state !== "serving") {
     return { ...row, progress, state: "degraded", role: report.state === "booting" ? "bootstrapping" : report.state };
   }

@@ -130,6 +130,18 @@ impl Survey {
         let reply = self.replies.get(node).cloned().ok_or("timeout")?;
         let LogStatusReply { info, last_term, epochs, .. } = reply.status.clone();
         let raft_id = self.leaders.get(node).copied().unwrap_or_default();
+        let known = self.replies.values().map(|reply| reply.status.info.committed);
+        let committed = known.max().unwrap_or_default();
+        let standing = |view: &ViewData| {
+            let Version { epoch, index } = view.place.version;
+            match shared_up_to(&epochs, epoch) {
+                None => Standing::Foreign,
+                Some(shared) if index > shared => Standing::Lost,
+                Some(_) if index > committed => Standing::NotYet,
+                Some(_) => Standing::Holds,
+            }
+        };
+        let standings = self.views.values().map(standing).collect();
         let proof = LogProveReply {
             raft_id: info.raft_id,
             epoch: info.epoch,
@@ -138,9 +150,9 @@ impl Survey {
             lineage: None,
             last_leader: last_term.map(|term| LeaderId { term, raft_id }),
             members_at: None,
-            standings: Vec::new(),
+            standings,
         };
-        Ok(LogNodeState { datacenter: node.clone(), reply, proof: Some(proof) })
+        Ok(LogNodeState { datacenter: node.clone(), reply, proof })
     }
 }
 

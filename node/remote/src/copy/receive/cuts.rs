@@ -116,10 +116,7 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     fn orders(&self, failed: &Failed) -> Vec<Order> {
         let at = self.state().copy.at;
         let mut sources = self.readable(at);
-        sources.retain(|view| {
-            view.supports(Kind::ViewCut)
-                && !failed.contains(&(view.node.clone(), view.status.serves.clone()))
-        });
+        sources.retain(|view| !failed.contains(&(view.node.clone(), view.status.serves.clone())));
 
         let mut orders: Vec<Order> = Vec::new();
         for number in 0.. {

@@ -34,10 +34,9 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             return Ok(());
         }
         let (source, databases) = self.find_catalog(copy.at).await?;
-        let Some(databases) = databases.filter(|databases| !databases.catalog.has_only_default())
-        else {
+        if databases.catalog.has_only_default() {
             return Ok(());
-        };
+        }
 
         // A released version may have begun this copy. Its progress says nothing about the other
         // databases.
@@ -58,12 +57,11 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         self.env.blocking(save).await.map_err(BootstrapError::Storage)
     }
 
-    /// Asks one view after the other. Returns the view that has answered, and its catalog if its
-    /// release has one.
+    /// Asks one view after the other. Returns the view that has answered, and its catalog.
     async fn find_catalog(
         &self,
         at: Version,
-    ) -> Result<(View, Option<Databases>), BootstrapError<T::Error>> {
+    ) -> Result<(View, Databases), BootstrapError<T::Error>> {
         let give_up = self.env.now() + NO_REPLICAS_MAX;
         let mut refusals = Refusals::default();
         let mut failed = BTreeSet::<Name>::new();
@@ -75,7 +73,6 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             }
 
             let has_applied = |view: &View| view.status.applied >= at.index;
-            readable.retain(|view| view.supports(Kind::ViewDatabases) || has_applied(view));
             let rank = |view: &View| {
                 (
                     failed.contains(&view.node),
@@ -85,13 +82,8 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
                 )
             };
             if let Some(source) = readable.into_iter().min_by_key(rank) {
-                // A release without the call stops before the first entry that could create a
-                // database.
-                if !source.supports(Kind::ViewDatabases) {
-                    return Ok((source, None));
-                }
                 match self.catalog_of(&source, at).await {
-                    Ok(databases) => return Ok((source, Some(databases))),
+                    Ok(databases) => return Ok((source, databases)),
                     Err(why) => {
                         tracing::info!("taking the catalog from {} failed: {why}", source.node);
                         refusals.note(&source, &why);
