@@ -274,8 +274,7 @@ fn root_params(key: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
     // Authorities of the same cluster need different names, so that a verifier can distinguish
     // them.
-    let id: String =
-        params.key_identifier(key).iter().take(4).map(|byte| format!("{byte:02x}")).collect();
+    let id = data_encoding::HEXLOWER.encode(&params.key_identifier(key)[..4]);
     params.distinguished_name = common_name(&format!("{AUTHORITY_NAME_PREFIX}{id}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

@@ -1,12 +1,12 @@
 //! Parses certificates.
 
 use crate::authority::BACKDATED;
-use crate::revocations::hex;
 use crate::{CertError, Validity, serial};
 use beam_wire::Identity;
 use beam_wire::database::{Principal, PrincipalError};
 use beam_wire::quic::Tls;
 use beam_wire::quic::principal::{AUTHORITY_NAME_PREFIX, principal_of};
+use data_encoding::HEXLOWER;
 use rustls::pki_types::CertificateDer;
 use std::time::Duration;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
@@ -82,7 +82,7 @@ impl Certificate {
             subject: parsed.subject().to_string(),
             issuer: if is_of_beam { Issuer::Beam } else { Issuer::Outside },
             public_key: parsed.public_key().subject_public_key.data.to_vec(),
-            serial: hex(parsed.raw_serial()),
+            serial: HEXLOWER.encode(parsed.raw_serial()),
             not_before: unix(parsed.validity().not_before.timestamp()),
             not_after: unix(parsed.validity().not_after.timestamp()),
         })

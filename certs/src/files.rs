@@ -51,8 +51,7 @@ pub(crate) fn read_key(path: &Path, make: &str) -> Result<PrivateKeyDer<'static>
         .map_err(|e| malformed(format!("it contains no PRIVATE KEY ({e:?})")))
 }
 
-/// Reads the text of a PEM file. PEM is ASCII, so dropping all other bytes removes byte order
-/// marks, and decodes UTF-16.
+/// Reads the text of a PEM file.
 fn read(path: &Path, make: &str) -> Result<String, CertError> {
     let bytes = fs::read(path).map_err(|source| match source.kind() {
         io::ErrorKind::NotFound => CertError::Missing { path: path.into(), make: make.into() },
@@ -64,7 +63,8 @@ fn read(path: &Path, make: &str) -> Result<String, CertError> {
                    `openssl pkey` for a key";
         return Err(CertError::malformed(path.display().to_string(), why));
     }
-    Ok(bytes.into_iter().filter(|byte| byte.is_ascii() && *byte != 0).map(char::from).collect())
+    // Comments beside the blocks of PEM may have any encoding.
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
 }
 
 /// Writes a file atomically, because a running node may read it at any time.

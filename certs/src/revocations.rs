@@ -20,11 +20,12 @@ use crate::files::{self, Readers};
 use crate::{Authority, CertError, serial};
 use beam_wire::env::Env;
 use beam_wire::{Identity, Name};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use rcgen::SigningKey;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
-use std::fmt::{self, Write};
+use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
@@ -209,7 +210,7 @@ impl fmt::Display for Revoked {
 impl fmt::Display for Revocations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Revocation { what, at, signature } in &self.all {
-            writeln!(f, "{what} {at} {}", hex(signature))?;
+            writeln!(f, "{what} {at} {}", HEXLOWER.encode(signature))?;
         }
         Ok(())
     }
@@ -240,7 +241,11 @@ fn revocation(line: &str) -> Option<Revocation> {
         ("serial", serial) => Revoked::Serial(serial_number(serial)?),
         _ => return None,
     };
-    Some(Revocation { what, at: at.parse().ok()?, signature: unhex(signature)? })
+    Some(Revocation {
+        what,
+        at: at.parse().ok()?,
+        signature: HEXLOWER_PERMISSIVE.decode(signature.as_bytes()).ok()?,
+    })
 }
 
 /// A serial number as people write it: in either case, with or without colons. None if it is not
@@ -250,17 +255,4 @@ pub fn serial_number(text: &str) -> Option<String> {
     let is_serial =
         !digits.is_empty() && digits.len() <= 40 && digits.chars().all(|c| c.is_ascii_hexdigit());
     is_serial.then_some(digits)
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string does not fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
-pub(crate) fn unhex(text: &str) -> Option<Vec<u8>> {
-    let pair = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    if text.len().is_multiple_of(2) { text.as_bytes().chunks(2).map(pair).collect() } else { None }
 }

@@ -10,8 +10,8 @@
 //! signed without knowing of the revocation.
 
 use crate::certificate::Certificate;
-use crate::revocations::unhex;
 use beam_wire::env::Env;
+use data_encoding::HEXLOWER;
 use rcgen::SerialNumber;
 use std::time::Duration;
 
@@ -32,8 +32,12 @@ pub(crate) fn of_new_key(env: &Env) -> SerialNumber {
 pub(crate) fn of_renewal(env: &Env, old: &Certificate) -> Option<SerialNumber> {
     let time = old.first_issued().as_secs().to_be_bytes();
     let random: [u8; RENEWAL_BYTES - MARK_BYTES - TIME_BYTES] = env.random();
-    let bytes =
-        [&unhex(mark(&old.serial)?)?[..], &time[time.len() - TIME_BYTES..], &random[..]].concat();
+    let bytes = [
+        &HEXLOWER.decode(mark(&old.serial)?.as_bytes()).ok()?[..],
+        &time[time.len() - TIME_BYTES..],
+        &random[..],
+    ]
+    .concat();
     Some(SerialNumber::from_slice(&bytes))
 }
 

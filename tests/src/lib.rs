@@ -365,7 +365,7 @@ impl SimCluster {
                 SimDisk::new(&self.world.env(&format!("disk-{name}")), SimDiskOptions::default()),
             );
         }
-        topology.nodes.push(topology::Node { address, bind: None, ..node });
+        topology.nodes.push(topology::Node { address: address.into(), bind: None, ..node });
         self.topology = Arc::new(topology);
         self.set_links(loss);
         self.publish_dns();

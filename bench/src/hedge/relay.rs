@@ -6,13 +6,13 @@ use anyhow::Result;
 use beam_certs::Credentials;
 use beam_wire::env::Env;
 use beam_wire::message::database::ViewDatabases;
+use beam_wire::message::fragment::ViewSample;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::indexes::ViewAllIndexes;
-use beam_wire::message::query::{ViewEstimate, ViewNext};
+use beam_wire::message::query::{ViewEstimate, ViewNext, ViewScan};
 use beam_wire::message::request::{FragmentRequest, TermsRequest, TraverseRequest, ViewEvaluate};
 use beam_wire::message::view::{
-    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewSample, ViewScan,
-    ViewStatus, ViewVerdict,
+    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewStatus, ViewVerdict,
 };
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{

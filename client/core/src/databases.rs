@@ -106,8 +106,7 @@ impl Client {
     /// # Errors
     /// [`crate::ErrorKind::DatabaseExists`] if the name is in use; [`ClientError::Database`] if it
     /// is invalid; [`Code::TooLarge`] if the cluster has 1,000 databases beside `default`;
-    /// [`Code::Unsupported`] before command format 4; otherwise
-    /// as [`Client::update`].
+    /// [`Code::Unsupported`] before command format 4; otherwise as [`Client::update`].
     pub async fn create_database(&self, name: &str) -> Result<Version, ClientError> {
         self.for_one_call().change_database(name.parse()?, DatabaseChange::Create).await
     }
@@ -178,10 +177,6 @@ impl Client {
         let list = self.ask_any(&ApiDatabases { position, name: name.cloned() }).await?;
         self.observe_read(position, list.version);
         Ok(list)
-    }
-
-    fn in_default(&self) -> Client {
-        self.database(DatabaseName::default().as_str())
     }
 
     /// The name of this client's database, if it is valid.

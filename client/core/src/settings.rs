@@ -305,8 +305,7 @@ impl Client {
     /// are skipped, and so are those beyond 1,000 in the database.
     ///
     /// # Errors
-    /// As [`Client::update`]; [`ClientError::NodeTooOld`] or [`beam_wire::Code::Unsupported`] while
-    /// an api node runs a release without settings.
+    /// As [`Client::update`].
     pub async fn add_prefixes(
         &self,
         prefixes: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,

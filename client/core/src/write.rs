@@ -64,8 +64,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::update`]; [`beam_wire::Code::Denied`] if it would change a graph outside of its
-    /// scope; [`ClientError::EpochChanged`] if a recovery has lost `at_least`;
-    /// [`ClientError::NodeTooOld`] if it has a scope or bindings, and no api node supports that.
+    /// scope; [`ClientError::EpochChanged`] if a recovery has lost `at_least`.
     pub async fn update_statement(
         &self,
         statement: &Statement,

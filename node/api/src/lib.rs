@@ -189,9 +189,6 @@ impl ApiRole {
         });
         let databases = Arc::new(database::Databases::new(database::Common {
             env: env.clone(),
-            node: node.clone(),
-            peers: peers.clone(),
-            directory: directory.clone(),
             log: log.clone(),
             log_keep,
             versions: versions.clone(),

@@ -7,7 +7,6 @@ use beam_fanout::{Fanout, Tally};
 use beam_remote::view::RemoteViews;
 use beam_wire::database::Database;
 use beam_wire::env::Control;
-use beam_wire::message::Kind;
 use beam_wire::message::scope::Scope;
 use beam_wire::{CallError, Name, Version};
 use std::sync::Arc;

@@ -18,7 +18,6 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::database::{self, Catalog, DatabaseName};
 use beam_wire::env::Env;
-use beam_wire::message::Kind;
 use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::database::{InDatabase, ViewDatabases};
 use beam_wire::message::view::{Erased, ViewErase};

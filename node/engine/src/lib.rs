@@ -67,7 +67,7 @@ mod update;
 
 pub use algebra::bindings::{check_used, parse_term};
 pub use algebra::choices::Choices;
-pub use algebra::parse::{Emptied, Query, Request, SourceText, Text, Update, decode};
+pub use algebra::parse::{Emptied, Query, Request, SourceText, Text, Update};
 pub use algebra::rewrite::TEXT_QUERY;
 pub use algebra::rewrite::{Optimization, check_written_graph};
 pub use beam_cores::{Cores, STACK_BYTES};

@@ -2,7 +2,6 @@
 
 use crate::{Fanout, Question, Tally, Topic};
 use beam_remote::view::{Asking, EncodedReplies, View, Views};
-use beam_wire::database::Catalog;
 use beam_wire::message::Kind;
 use beam_wire::message::database::{DatabaseKey, Databases, ViewDatabases, takes_database};
 use beam_wire::message::tagged::Encoded;

@@ -2,9 +2,8 @@
 
 use crate::{Fanout, Question, Tally, Topic, position};
 use async_fn_stream::try_fn_stream;
-use beam_remote::view::{Asking, View, Views};
+use beam_remote::view::{Asking, Views};
 use beam_wire::env::Size;
-use beam_wire::message::Kind;
 use beam_wire::message::view::{
     Changed, DifferenceChunk, Effects, EntryEffect, MarkKey, Marks, Span, ViewDifference,
     ViewEffects, ViewMarks,

@@ -10,7 +10,7 @@ use crate::http::body::{Response, whole};
 use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::Problem;
 use crate::monitor::Latest;
-use beam_client::{Client, ClientError};
+use beam_client::Client;
 use beam_wire::env::Watched;
 use beam_wire::message::vitals::ApiReady;
 use beam_wire::{Code, Position};

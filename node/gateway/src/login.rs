@@ -71,8 +71,8 @@ pub fn read_secret(file: &Path) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| {
         format!("cannot use the client secret in {}: {why}", file.display())
     };
-    let bytes = std::fs::read(file).map_err(|error| failed(&error))?;
-    match Vec::from_iter(encoding_rs::UTF_8.decode(&bytes).0.trim().lines())[..] {
+    let text = beam_wire::env::text::read_text(file).map_err(|error| failed(&error))?;
+    match Vec::from_iter(text.trim().lines())[..] {
         [secret] => Ok(secret.to_owned()),
         _ => Err(failed(&"the file must have the secret alone, in one line")),
     }

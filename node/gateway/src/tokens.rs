@@ -7,6 +7,7 @@ use beam_client::GraphSet;
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
 use beam_wire::env::files::{Draft, Writers};
+use beam_wire::env::text::read_text;
 use beam_wire::{ClientRole, DatabaseName, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -194,9 +195,8 @@ pub fn beside(tokens: &Path, named: &Path) -> PathBuf {
 /// The JWK set in a file, which has at least one key for signatures.
 pub fn read_keys(file: &Path) -> Result<serde_json::Value, String> {
     let failed = |why: &dyn std::fmt::Display| format!("cannot use {}: {why}", file.display());
-    let bytes = fs::read(file).map_err(|error| failed(&error))?;
-    let set = serde_json::from_str(&encoding_rs::UTF_8.decode(&bytes).0)
-        .map_err(|error| failed(&error))?;
+    let text = read_text(file).map_err(|error| failed(&error))?;
+    let set = serde_json::from_str(&text).map_err(|error| failed(&error))?;
     if Keys::of(&set).map_err(|why| failed(&why))?.is_empty() {
         return Err(failed(&"it has no RSA, EC or Ed25519 key for signatures"));
     }
@@ -278,11 +278,10 @@ pub fn new_secret(env: &Env) -> String {
 
 /// All tokens of a file.
 pub fn read(path: &Path) -> Result<Vec<Token>, TokensError> {
-    let bytes = fs::read(path).map_err(|error| match error.kind() {
+    let text = read_text(path).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => TokensError::Missing(path.to_owned()),
         _ => TokensError::Io(path.to_owned(), error),
     })?;
-    let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
     let invalid = |error| TokensError::Invalid(path.to_owned(), error);
     match serde_json::from_str::<Content<serde::de::IgnoredAny>>(&text).map_err(invalid)?.version {
         FORMAT => Ok(serde_json::from_str::<Content<_>>(&text).map_err(invalid)?.tokens),

@@ -2,8 +2,8 @@
 //! acknowledged before the call.
 //!
 //! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader.
-//! If they don't agree, as during an election, or while some run an earlier version, the leader
-//! itself is asked to confirm that it leads. With [local reads](crate::local_reads), a caller that
+//! If they don't agree, as during an election, the leader itself is asked to confirm that it leads.
+//! With [local reads](crate::local_reads), a caller that
 //! trusts the clocks mostly needs neither.
 
 use super::error::stopped;

@@ -37,7 +37,7 @@ pub fn from_foreign(label: &str) -> String {
     if is_label(label) {
         return label.to_owned();
     }
-    let digits: String = label.bytes().map(|byte| format!("{byte:02x}")).collect();
+    let digits = data_encoding::HEXLOWER.encode(label.as_bytes());
     format!("{ESCAPED}{digits}")
 }
 

@@ -6,7 +6,6 @@ use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder};
 use beam_wire::Role;
 use beam_wire::topology::Address;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 #[test]

@@ -252,8 +252,9 @@ fn authorization(file: &Path) -> Result<HeaderValue, WebError> {
             "the api node cannot use the `authorization_file` of this URL: {why}"
         ))
     };
-    let text = std::fs::read_to_string(file).map_err(|error| unusable(error.to_string()))?;
-    let line = text.trim_start_matches('\u{FEFF}').trim();
+    let text =
+        beam_wire::env::text::read_text(file).map_err(|error| unusable(error.to_string()))?;
+    let line = text.trim();
     let mut value =
         HeaderValue::from_str(line).map_err(|_| unusable("it must have one line".into()))?;
     value.set_sensitive(true);

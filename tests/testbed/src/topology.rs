@@ -5,7 +5,7 @@ use beam_control::partitions::topology_lines;
 use beam_server::local::ports::free_address;
 use beam_wire::Partitioning;
 use beam_wire::message::view::Served;
-use beam_wire::topology::{Address, Link, Node, Topology};
+use beam_wire::topology::{Link, Node, Topology};
 use beam_wire::{Name, Range, Role, Space};
 use std::fmt::{Display, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -49,7 +49,7 @@ impl TopologyBuilder {
             datacenter: name(datacenter),
             roles,
             serves,
-            address,
+            address: address.into(),
             bind: None,
         });
         self

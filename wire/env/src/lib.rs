@@ -27,6 +27,7 @@ mod sizes;
 pub mod sockets;
 mod steady;
 pub mod tasks;
+pub mod text;
 mod timeout;
 mod trace;
 pub mod transmit;

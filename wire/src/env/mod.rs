@@ -10,5 +10,5 @@ pub use beam_env::{
     TaskExit, Tasks, UdpSockets, Watched,
 };
 pub use beam_env::{SHARDS, Sharded};
-pub use beam_env::{files, sockets, tasks, wan};
+pub use beam_env::{files, sockets, tasks, text, wan};
 pub use beam_env::{install_crypto_provider, off_network};

@@ -46,7 +46,6 @@ pub struct Subset {
 
 impl Subset {
     /// The same facts, for the revert of a user who is an admin: see [`Subset::reverts_settings`].
-    /// Api nodes of earlier releases find no facts in it, unless it names a graph.
     pub fn with_settings(self) -> Subset {
         Subset { graph: self.graph.or_else(|| Some(every_graph())), ..self }
     }

@@ -163,6 +163,13 @@ impl DetailedBackups {
     }
 }
 
+impl From<Backups> for DetailedBackups {
+    fn from(Backups { backups, committed }: Backups) -> DetailedBackups {
+        let backups = backups.into_iter().map(BackupDetails::from).collect();
+        DetailedBackups { backups, ownerships: BTreeMap::new(), committed }
+    }
+}
+
 impl From<DetailedBackups> for Backups {
     fn from(DetailedBackups { backups, committed, .. }: DetailedBackups) -> Backups {
         Backups { backups: backups.into_iter().map(|backup| backup.status).collect(), committed }

@@ -5,7 +5,6 @@ use super::condition::Condition;
 use super::contain::QueryText;
 use super::fragment::{FragmentOptions, FragmentRows};
 use super::history::{ApiDifference, ApiRevert, DifferenceReply, RevertReply};
-use super::indexes::{BuildProgress, ViewAllIndexes};
 use super::loads::{ApiHistoryRows, HistoryRows, LoadId};
 use super::log::LogTail;
 use super::log::Place;

@@ -30,7 +30,6 @@ use crate::ids::Name;
 use crate::topology::Address;
 use crate::topology::{LiveTopology, service_name};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

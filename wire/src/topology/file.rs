@@ -1,7 +1,8 @@
 //! Follows `topology.toml` while a process runs, and logs what each change has done.
 
-use super::{LiveTopology, Reloaded, read, read_text};
+use super::{LiveTopology, Reloaded, read};
 use crate::env::Env;
+use crate::env::text::read_text;
 use crate::ids::Name;
 use crate::message::config::UnappliedTopology;
 use futures::{Stream, StreamExt};

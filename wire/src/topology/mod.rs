@@ -19,7 +19,6 @@
 mod address;
 mod check;
 mod dns;
-mod encoding;
 mod fault;
 mod federation;
 mod file;
@@ -33,7 +32,6 @@ mod tests;
 
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
-pub use encoding::read_text;
 pub use fault::{Fault, TopologyError};
 pub use federation::{Credential, Federation};
 pub use file::TopologyFile;
@@ -285,7 +283,7 @@ impl Topology {
     /// If the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Topology, TopologyError> {
         let file = path.display().to_string();
-        match read_text(path) {
+        match crate::env::text::read_text(path) {
             Ok(text) => Self::parse(&text, &file),
             Err(source) => Err(TopologyError::Unreadable { file, source }),
         }

@@ -29,10 +29,8 @@ use crate::write::{WriteShared, Writes};
 use crate::{graph, history, query, update, watch};
 use beam_fanout::exposure::Requests;
 use beam_remote::log::RemoteLog;
-use beam_wire::Name;
 use beam_wire::database;
 use beam_wire::env::Env;
-use beam_wire::quic::{Directory, Peers};
 use open::Open;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,10 +45,6 @@ pub(crate) struct Databases {
 /// What the operations of all databases share.
 pub(crate) struct Common {
     pub env: Env,
-    /// This node.
-    pub node: Name,
-    pub peers: Peers,
-    pub directory: Directory,
     pub log: RemoteLog,
     /// For how long the log retains entries.
     pub log_keep: Option<Duration>,

@@ -9,7 +9,6 @@ use crate::source::Sources;
 use beam_fanout::{Tally, is_final};
 use beam_remote::view::View;
 use beam_wire::env::{Env, Size};
-use beam_wire::message::Kind;
 use beam_wire::message::query::{ResultChunk, Wanted};
 use beam_wire::message::request::{QueryBody, ViewEvaluate};
 use beam_wire::message::split::{Offer, Split, SplitReply};

@@ -15,7 +15,6 @@ use beam_fanout::exposure::{Exposure, Pass};
 use beam_fanout::{Fanout, Question, Tally, Topic, is_final};
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
-use beam_wire::message::Kind;
 use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{ResultChunk, ViewNext};
 use beam_wire::message::request::{ReadPatterns, ViewEvaluate};

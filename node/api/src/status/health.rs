@@ -9,7 +9,7 @@ use beam_wire::message::health::{ApiHealthReply, Pace};
 use beam_wire::message::metrics::NodeMetrics;
 use beam_wire::message::view::{ViewProblem, ViewProblems, ViewStatusReply};
 use beam_wire::quic::{Lane, NodeAddress};
-use beam_wire::{CallError, Code, Name, Role, Version};
+use beam_wire::{CallError, Name, Role, Version};
 use futures::future::{join, join_all, join3};
 use std::sync::Arc;
 use tokio::time::Instant;

@@ -32,7 +32,7 @@ impl Status {
         ApiMetricsReply { nodes, age: self.env.now() - began }
     }
 
-    /// Nodes that do not respond are missing, and so are those of earlier releases.
+    /// Nodes that do not respond are missing.
     pub(crate) async fn vitals(&self) -> Vec<Vitals> {
         self.ask_all(&NodeVitals).await.into_iter().filter_map(|node| node.status.ok()).collect()
     }

@@ -7,7 +7,6 @@ use beam_fanout::Tally;
 use beam_fanout::exposure::Exposure;
 use beam_fanout::lookup::Lookups;
 use beam_wire::Version;
-use beam_wire::message::Kind;
 use beam_wire::message::query::Wanted;
 use beam_wire::message::request::{ApiModify, QueryBody, QueryOptions, ViewEvaluate};
 use beam_wire::message::scope::Scope;

@@ -3,6 +3,7 @@
 use super::BucketError;
 use beam_wire::env::Env;
 use beam_wire::env::files::{directory_of, sync_directory};
+use beam_wire::env::text::read_text;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -73,10 +74,9 @@ impl Keys {
 
 impl Key {
     fn read(file: &Path) -> Result<Key, String> {
-        let bytes = fs::read(file)
+        let text = read_text(file)
             .map_err(|why| format!("cannot read the key {}: {why}", file.display()))?;
-        // Editors add line ends and byte order marks, and some save UTF-16.
-        let digits: Vec<u8> = bytes.into_iter().filter(u8::is_ascii_graphic).collect();
+        let digits = String::from_iter(text.split_whitespace());
         let key = blake3::Hash::from_hex(digits).map_err(|_| {
             format!(
                 "{} is no key: a key has 64 hexadecimal digits. `beam backup key FILE` creates one",

@@ -12,7 +12,7 @@ use beam_wire::message::Call;
 use beam_wire::message::open::{ApiTransactions, OpenRecord};
 use beam_wire::message::query::{ApiQueries, QueryRecord};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
-use beam_wire::{CallError, Code, Name, Role};
+use beam_wire::{CallError, Name, Role};
 use comfy_table::{Table, presets};
 use serde_json::{Value, json};
 use std::cmp::Reverse;

@@ -119,7 +119,7 @@ async fn print_checksum(args: &Args) -> Result<()> {
     let (env, views) = open_views(&args.connection).await?;
     let views = views_of(&env, views, &catalog, &name, at)?;
     let (facts, hash) = content_checksum(&env, views, at, args.connection.limit()).await?;
-    let checksum: String = <[u8; 32]>::from(hash).map(|byte| format!("{byte:02x}")).concat();
+    let checksum = data_encoding::HEXLOWER.encode(&<[u8; 32]>::from(hash));
     match args.output {
         Output::Json => {
             let at = json!({ "epoch": at.epoch.0, "index": at.index.0 });

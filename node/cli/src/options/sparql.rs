@@ -3,9 +3,10 @@
 
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientError, Position, Settings, Statement};
-use beam_engine::{SourceText, decode};
+use beam_engine::SourceText;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::Code;
+use beam_wire::env::text::{NotText, decode};
 use std::io::Read;
 use std::path::Path;
 
@@ -74,7 +75,7 @@ pub fn read(argument: &str) -> Result<String> {
         }
         None => return Ok(argument.to_owned()),
     };
-    decode(bytes).map_err(|line| {
+    decode(&bytes).map_err(|NotText { line }| {
         anyhow::anyhow!("{name}, line {line}: this is not UTF-8 text. Save the file as UTF-8")
     })
 }

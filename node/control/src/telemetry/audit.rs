@@ -181,10 +181,7 @@ impl Line {
 
     fn set_hashed(&self, key: &str, text: &str) {
         let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
-        self.set(
-            &format!("{key}_sha256"),
-            hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
-        );
+        self.set(&format!("{key}_sha256"), data_encoding::HEXLOWER.encode(hash.as_ref()));
         if self.audit.0.texts == Texts::Included {
             let beginning =
                 (0..=TEXT_BYTES_MAX).rev().find_map(|end| text.get(..end.min(text.len())));

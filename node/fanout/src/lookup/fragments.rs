@@ -10,7 +10,6 @@ use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::graphs::Graphs;
-use beam_wire::message::Kind;
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
 use beam_wire::message::request::{FragmentReply, FragmentRequest, TraverseOptions};
 use beam_wire::message::search::{Search, SearchReply};

@@ -3,8 +3,7 @@
 use super::Lookups;
 use crate::{Question, Topic};
 use beam_engine::Clears;
-use beam_remote::view::{Asking, View};
-use beam_wire::message::Kind;
+use beam_remote::view::Asking;
 use beam_wire::message::request::{LastWriteOptions, LastWriteRequest};
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::{CallError, Code, Range};

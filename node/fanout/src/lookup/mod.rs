@@ -21,7 +21,6 @@ use crate::exposure::Exposure;
 use crate::{Fanout, Tally};
 use beam_engine::{BATCH_MAX, FactPages, Found, Fragments, Source};
 use beam_wire::fact::Pattern;
-use beam_wire::message::Kind;
 use beam_wire::settings::IndexDefinition;
 use beam_wire::{CallError, Code, Fact, Point, Range, Term, TermId, Version};
 use facts::Keys;

@@ -6,7 +6,6 @@ use crate::exposure::Exposure;
 use crate::{Question, Topic};
 use beam_engine::Source;
 use beam_remote::view::{Asking, View, Views};
-use beam_wire::message::Kind;
 use beam_wire::message::search::{Search, SearchReply, ViewSearch};
 use beam_wire::settings::IndexDefinition;
 use beam_wire::{CallError, DatabaseId, Range, Space, Version};

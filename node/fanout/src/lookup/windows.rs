@@ -4,7 +4,6 @@ use super::Lookups;
 use super::search::has_indexes;
 use crate::{Question, Topic};
 use beam_remote::view::{Asking, View, Views};
-use beam_wire::message::Kind;
 use beam_wire::message::spatial::{ViewSearchWindows, WindowReply, WindowResult, WindowSearch};
 use beam_wire::{CallError, Code, Range, Space, Version};
 

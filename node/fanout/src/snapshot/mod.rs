@@ -23,7 +23,6 @@ use beam_engine::FactPages;
 use beam_remote::view::Views;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::message::Kind;
 use beam_wire::{CallError, Fact, Term, TermId, Version};
 use facts::Facts;
 use foldhash::HashMap;

@@ -85,9 +85,9 @@ impl Message {
 }
 
 fn document(content: Vec<u8>) -> Result<Value, Fault> {
-    let text = beam_engine::decode(content)
-        .map_err(|line| Fault::Parse(format!("line {line}: this is not UTF-8")))?;
-    match serde_json::from_str(text.trim_start_matches('\u{FEFF}')) {
+    let text = beam_wire::env::text::decode(&content)
+        .map_err(|error| Fault::Parse(format!("line {}: this is not UTF-8", error.line)))?;
+    match serde_json::from_str(&text) {
         Ok(object @ Value::Object(_)) => Ok(object),
         Ok(_) => Err(Fault::Request(
             "the body must be one JSON object: send each message in a request of its own",

@@ -136,8 +136,7 @@ fn has_conflicts() -> Problem {
     Problem::of_code(Code::Conflict, detail)
 }
 
-/// Plans or makes a revert. That of an admin gets the settings and the shapes, if the api node
-/// knows how.
+/// Plans or makes a revert. That of an admin gets the settings and the shapes.
 async fn send(
     exchange: &Exchange<'_>,
     client: &Client,
@@ -145,30 +144,9 @@ async fn send(
     revert: &mut Revert,
     is_plan: bool,
 ) -> Result<Reverted, Problem> {
-    let with_settings = Revert { subset: revert.subset.clone().with_settings(), ..revert.clone() };
-    if exchange.caller.has(Right::ChangeSettings)
-        && exchange.caller.has(Right::ChangeShapes)
-        && with_settings != *revert
-    {
-        let reverted = send_as_it_is(client, load, &with_settings, is_plan).await?;
-        // An api node of an earlier release finds nothing in a subset with the settings.
-        if !matches!(
-            reverted,
-            Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. }
-        ) {
-            *revert = with_settings;
-            return Ok(reverted);
-        }
+    if exchange.caller.has(Right::ChangeSettings) && exchange.caller.has(Right::ChangeShapes) {
+        revert.subset = revert.subset.clone().with_settings();
     }
-    send_as_it_is(client, load, revert, is_plan).await
-}
-
-async fn send_as_it_is(
-    client: &Client,
-    load: Option<LoadId>,
-    revert: &Revert,
-    is_plan: bool,
-) -> Result<Reverted, Problem> {
     Ok(if is_plan {
         client.plan_revert_of(load, revert).await?
     } else {

@@ -117,7 +117,7 @@ impl Key {
         match client.history(None, Position::Exact(now), &receipt, 1).await {
             Ok(history) => Ok(history.transactions.first().map_or(now, |newest| newest.version)),
             Err(error) => match error.code() {
-                Some(Code::TooOld) => Ok(now),
+                Some(Code::TooOld | Code::Unsupported) => Ok(now),
                 _ => Err(error.into()),
             },
         }

@@ -16,10 +16,9 @@ use crate::rights::Right;
 use crate::routes::parameters::{self, Unknown};
 use crate::share::{Permit, Work};
 use beam_client::{ClientError, Dataset, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
-use beam_engine::{
-    Dialect, Limits, MEMORY_BYTES, Peer, QueryError, Request, Resources, Text, decode,
-};
+use beam_engine::{Dialect, Limits, MEMORY_BYTES, Peer, QueryError, Request, Resources, Text};
 use beam_wire::env::Control;
+use beam_wire::env::text::{NotText, decode};
 use beam_wire::own::is_own_statement;
 use beam_wire::{Code, Term};
 use bytes::Bytes;
@@ -200,10 +199,11 @@ fn parameters_of(
     charset: Charset,
 ) -> Result<Parameters, Problem> {
     let mut parameters = Parameters::default();
-    let not_text =
-        |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
+    let not_text = |NotText { line }| {
+        Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"))
+    };
     match parameter {
-        Some(parameter) => parameters.push(parameter, decode(content).map_err(not_text)?),
+        Some(parameter) => parameters.push(parameter, decode(&content).map_err(not_text)?),
         None => parameters.add(&content, charset)?,
     }
     Ok(parameters)

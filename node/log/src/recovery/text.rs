@@ -201,8 +201,8 @@ impl Display for NoRecovery {
             ),
             NoRecovery::OlderRelease { version } => write!(
                 f,
-                "only views have version {version}, and the older release that has written them has \
-                 not recorded its command format. Save their facts with beam export --data"
+                "only views have version {version}, and the older release that has written them \
+                 has not recorded its command format. Save their facts with beam export --data"
             ),
             NoRecovery::HasMajority { responding, voters, leader } => {
                 write!(f, "the log has its majority: {responding} of {voters} voters respond")?;

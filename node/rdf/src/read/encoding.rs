@@ -1,7 +1,7 @@
 //! Text as UTF-8, whatever encoding the file has.
 //!
 //! A byte-order mark decides. Without one, it is the encoding that the caller names, or the one
-//! that an XML file declares, or UTF-16 if every other byte at the beginning is zero, or UTF-8.
+//! that an XML file declares, or UTF-8.
 
 use super::compression::peek;
 use encoding_rs::{DecoderResult, UTF_8, UTF_16BE, UTF_16LE};
@@ -30,25 +30,22 @@ pub(super) fn decoded(
     is_xml: bool,
 ) -> io::Result<Box<dyn Read + Send>> {
     let (first, input) = peek(input, DECLARATION_BYTES_MAX)?;
-    let (encoding, mark) = match first.as_slice() {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            return Err(io::Error::other(
-                "this is UTF-32: convert it to UTF-8, for example with iconv",
-            ));
-        }
-        [0xef, 0xbb, 0xbf, ..] => (UTF_8, 3),
-        [0xff, 0xfe, ..] => (UTF_16LE, 2),
-        [0xfe, 0xff, ..] => (UTF_16BE, 2),
-        [1..=255, 0, 1..=255, 0, ..] => (UTF_16LE, 0),
-        [0, 1..=255, 0, 1..=255, ..] => (UTF_16BE, 0),
-        _ => match (named, declared(&first).filter(|_| is_xml)) {
+    // One mark of UTF-32 begins like that of UTF-16.
+    if matches!(first[..], [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..]) {
+        return Err(io::Error::other(
+            "this is UTF-32: convert it to UTF-8, for example with iconv",
+        ));
+    }
+    let (encoding, mark) = match encoding_rs::Encoding::for_bom(&first) {
+        Some(marked) => marked,
+        None => match (named, declared(&first).filter(|_| is_xml)) {
             (Some(named), _) => (named.0, 0),
             (None, Some(name)) => (of_declaration(&name)?, 0),
             (None, None) => (UTF_8, 0),
         },
     };
     let mut input = BufReader::with_capacity(super::BUFFER_BYTES, input);
-    io::copy(&mut input.by_ref().take(mark), &mut io::sink())?;
+    io::copy(&mut input.by_ref().take(mark as u64), &mut io::sink())?;
     if encoding == UTF_8 {
         return Ok(Box::new(input));
     }
@@ -160,12 +157,11 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_is_recognised_without_a_mark() {
-        for bytes in [utf_16(LINE, u16::to_le_bytes), utf_16(LINE, u16::to_be_bytes)] {
-            assert_eq!(text(&bytes, None, false).as_deref(), Ok(LINE));
-        }
-        let cut = &utf_16(LINE, u16::to_le_bytes)[..11];
-        assert!(text(cut, None, false).unwrap_err().contains("not valid UTF-16LE"));
+    fn utf_16_without_a_mark_is_named() {
+        let bytes = utf_16(LINE, u16::to_le_bytes);
+        assert_eq!(text(&bytes, Some("utf-16le"), false).as_deref(), Ok(LINE));
+        let cut = text(&bytes[..11], Some("utf-16le"), false);
+        assert!(cut.unwrap_err().contains("not valid UTF-16LE"));
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub const EXPANSION_MAX: u64 = 20;
 /// Whether a file with these first bytes is neither compressed nor UTF-16, so that
 /// [`PatchReader::resume`] can read it.
 pub fn is_plain(first: &[u8]) -> bool {
-    let is_utf_16 = matches!(first, [0xfe | 0xff, ..] | [0, ..] | [_, 0, ..]);
+    let is_utf_16 = matches!(first, [0xfe | 0xff, ..]);
     !is_utf_16 && Compression::of_bytes(first).is_none() && !super::archive::is_zip(first)
 }
 

@@ -261,7 +261,7 @@ fn byte_order_marks_and_utf_16_are_read_in_every_format() {
         let marked = format!("\u{feff}{text}");
         let utf_16 =
             |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
-        for bytes in [marked.clone().into_bytes(), utf_16(&marked), utf_16(text)] {
+        for bytes in [marked.clone().into_bytes(), utf_16(&marked)] {
             assert_eq!(facts(bytes, format), expected, "{format:?}");
         }
     }

@@ -32,9 +32,8 @@ const CHECK_HOME_EVERY: Duration = Duration::from_secs(1);
 /// How long that stream then waits for its answers. The other node may be behind a link that cannot
 /// pass the proposals on.
 const ANSWERS_FROM_AWAY_WITHIN: Duration = Duration::from_secs(2);
-/// How long a log node may owe an answer before it gets a health check. It finds failed nodes of
-/// earlier versions, which don't report whether they are in contact, and nodes that report but
-/// receive nothing.
+/// How long a log node may owe an answer before it gets a health check. It finds nodes that
+/// report to be in contact, but receive nothing.
 const SILENT_MAX: Duration = Duration::from_millis(500);
 /// The timeout of that health check. With less, a node that is merely busy, or behind a bad link,
 /// would be abandoned, and the proposals sent to it would be in the log twice.

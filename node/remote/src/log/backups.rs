@@ -7,7 +7,7 @@ use beam_wire::message::log::Place;
 use beam_wire::message::ownership::{
     DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity,
 };
-use beam_wire::{CallError, Code, Name, Version};
+use beam_wire::{CallError, Name, Version};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;

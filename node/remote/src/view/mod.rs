@@ -14,9 +14,9 @@ pub use places::places;
 pub use record::{Asking, Record, Waiting};
 pub use table::RemoteViews;
 
+use beam_wire::message::Call;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::ViewStatusReply;
-use beam_wire::message::{Call, Kind};
 use beam_wire::{CallError, Name, codec};
 use bytes::Bytes;
 use futures::future::BoxFuture;

@@ -74,7 +74,9 @@ impl ConfigChecks {
     async fn report(&self, reached: &[(Name, SocketAddr)]) -> ConfigReport {
         let mut doubtful = self.directory.all_nodes();
         doubtful.retain(|known| {
-            reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(&(*at).into()))
+            reached
+                .iter()
+                .any(|(node, at)| *node == known.node && !known.addresses.contains(&(*at).into()))
         });
         ConfigReport {
             node: self.node.clone(),

@@ -50,10 +50,10 @@ async fn sides(fault: &Fault<'_>, shape: Kind) -> (Vec<SocketAddr>, Vec<SocketAd
         site.victim(chance).await
     };
     let (inside, others, text) = match shape {
-        Kind::NodeCutOff => (vec![victim.bind()], site.all_addresses(), victim.name.to_string()),
+        Kind::NodeCutOff => (vec![victim.address], site.all_addresses(), victim.name.to_string()),
         Kind::LeaderCutOff => {
             let log_nodes = addresses(&site.machines_that(|machine| machine.has(Role::Log)));
-            (vec![victim.bind()], log_nodes, format!("{} from the other log nodes", victim.name))
+            (vec![victim.address], log_nodes, format!("{} from the other log nodes", victim.name))
         }
         Kind::DatacenterCutOff => (
             site.addresses_in(&victim.datacenter),
@@ -147,7 +147,7 @@ pub async fn break_dns(fault: &Fault<'_>) {
     let (topology, machines) = (site.topology(), site.machines());
     let mut lies: BTreeMap<String, Vec<SrvTarget>> = BTreeMap::new();
     for record in topology.srv_records() {
-        let SocketAddr::V4(other) = chance.pick(&machines).bind() else { continue };
+        let SocketAddr::V4(other) = chance.pick(&machines).address else { continue };
         let target = SrvTarget {
             priority: record.priority,
             weight: record.weight,

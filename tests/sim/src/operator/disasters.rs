@@ -72,7 +72,7 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
         }
         _ => {
             cut = Some(
-                site.disturb(between(&[survivor.bind()], &addresses(&log_nodes)), Effect::Cut),
+                site.disturb(between(&[survivor.address], &addresses(&log_nodes)), Effect::Cut),
             );
             "it is cut from the other log nodes"
         }

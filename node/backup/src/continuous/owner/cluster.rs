@@ -7,7 +7,7 @@ use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::log::Place;
 use beam_wire::message::ownership::{BackupDetails, BackupRefusal, LogBackupUpdate, Ownership};
-use beam_wire::{CallError, Code, LogIndex, Name, Version};
+use beam_wire::{LogIndex, Name, Version};
 use futures::future::{join, join_all};
 use std::time::Duration;
 

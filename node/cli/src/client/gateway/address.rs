@@ -2,9 +2,10 @@
 
 use crate::exit::ExitCode;
 use crate::options::database::DatabaseArg;
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use beam_client::DatabaseName;
 use beam_web::is_loopback;
+use beam_wire::env::text::{decode, read_text};
 use clap::builder::BoolishValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
@@ -237,14 +238,10 @@ fn database_url(base: Url, database: Option<&DatabaseName>) -> Result<Url> {
 /// No error names the file, because a user may have given the token in its place.
 fn token(given: Option<String>, file: Option<&Path>) -> Result<Option<String>> {
     let text = match file {
-        Some(file) => {
-            let bytes = std::fs::read(file).context("cannot read the file of --token-file")?;
-            beam_engine::decode(bytes)
-                .map_err(|_| anyhow!("the file of --token-file is no text"))?
-        }
+        Some(file) => read_text(file).context("cannot read the file of --token-file")?,
         None => given.unwrap_or_default(),
     };
-    match text.trim_start_matches('\u{FEFF}').trim() {
+    match text.trim() {
         "" if file.is_some() => {
             bail!("the file of --token-file is empty: `beam token create NAME > FILE` writes one")
         }
@@ -261,10 +258,8 @@ fn token(given: Option<String>, file: Option<&Path>) -> Result<Option<String>> {
 pub fn authorities(file: &Path, option: &str) -> Result<Vec<Certificate>> {
     let name = file.display();
     let bytes = std::fs::read(file).with_context(|| format!("{option}: cannot read {name}"))?;
-    let text = beam_engine::decode(bytes).ok();
-    let found = text.and_then(|text| {
-        Certificate::from_pem_bundle(text.trim_start_matches('\u{FEFF}').as_bytes()).ok()
-    });
+    let text = decode(&bytes).ok();
+    let found = text.and_then(|text| Certificate::from_pem_bundle(text.as_bytes()).ok());
     found
         .filter(|found| !found.is_empty())
         .with_context(|| format!("{option}: {name} has no certificate in PEM format"))

@@ -8,7 +8,7 @@ use beam_load::begun::{self, HAS_NODE};
 use beam_load::{Interrupted, Job, Numbers, Summary, whole};
 use beam_rdf::read::StoredContexts;
 use beam_wire::message::api::Shape;
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 

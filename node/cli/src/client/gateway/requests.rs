@@ -85,8 +85,7 @@ impl Gateway {
         self.url(path, &[("timeout", &self.limit.as_secs_f64().to_string()), ("dialect", "beam")])
     }
 
-    /// The same for a path that reads a version. A gateway of an earlier release ignores an age,
-    /// and then reads the latest version.
+    /// The same for a path that reads a version.
     pub fn url_at(&self, path: &str, at: &At) -> Url {
         let position = match at.max_age {
             Some(max_age) if at.when == When::Recent => {

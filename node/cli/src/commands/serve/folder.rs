@@ -96,7 +96,7 @@ impl Folder {
         if !is_in_use || !self.is_single_node() {
             return Ok(None);
         }
-        let text = beam_wire::topology::read_text(&self.file)
+        let text = beam_wire::env::text::read_text(&self.file)
             .with_context(|| format!("cannot read {}", self.file.display()))?;
         template::with_other_port(&text, &self.node)
     }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use beam_server::local::edit;
 use beam_server::local::template::{self, Kind, Machine};
 use beam_wire::Name;
-use beam_wire::topology::read_text;
+use beam_wire::env::text::read_text;
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -12,7 +12,7 @@ mod template_graphs;
 
 pub use emptied::Emptied;
 use oxrdf::Variable;
-pub use source_text::{Request, SourceText, decode};
+pub use source_text::{Request, SourceText};
 use std::collections::BTreeMap;
 
 use super::bindings::Substitution;

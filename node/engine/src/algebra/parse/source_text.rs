@@ -21,27 +21,6 @@ pub enum Request {
     Update,
 }
 
-/// Text in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it. Otherwise the number of
-/// the line that isn't text.
-pub fn decode(bytes: Vec<u8>) -> Result<String, usize> {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let (units, rest) = bytes[2..].as_chunks::<2>();
-        let text: String = char::decode_utf16(units.iter().map(|bytes| unit(*bytes)))
-            .map_while(|c| c.ok())
-            .collect();
-        let is_complete = rest.is_empty() && text.encode_utf16().count() == units.len();
-        if is_complete { Ok(text) } else { Err(text.lines().count().max(1)) }
-    };
-    match bytes.as_slice() {
-        [0xFF, 0xFE, ..] => utf16(u16::from_le_bytes),
-        [0xFE, 0xFF, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes).map_err(|error| {
-            let valid = error.utf8_error().valid_up_to();
-            error.as_bytes()[..valid].iter().filter(|byte| **byte == b'\n').count() + 1
-        }),
-    }
-}
-
 /// A query or an update as its author wrote it, perhaps with prefixes that it does not declare.
 pub struct SourceText<'k> {
     text: String,
@@ -196,24 +175,6 @@ fn child_reads_default<V>(child: Child<&Pattern, &Expression, V>) -> bool {
 mod tests {
     use super::*;
     use crate::testing::{parse_query, parse_update};
-
-    #[test]
-    fn files_of_other_encodings_are_read_or_refused_with_the_line() {
-        let text = "ASK {}\r\n# é日𝒳";
-        let utf16 =
-            |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-        assert_eq!(decode(text.as_bytes().to_vec()).as_deref(), Ok(text));
-        assert_eq!(
-            decode([&[0xFF, 0xFE][..], &utf16(u16::to_le_bytes)].concat()).as_deref(),
-            Ok(text)
-        );
-        assert_eq!(
-            decode([&[0xFE, 0xFF][..], &utf16(u16::to_be_bytes)].concat()).as_deref(),
-            Ok(text)
-        );
-        assert_eq!(decode(b"ASK {}\n# caf\xE9".to_vec()), Err(2));
-        assert_eq!(decode(b"\xFF\xFEA\0\n".to_vec()), Err(1));
-    }
 
     #[test]
     fn blanks_of_editors_are_accepted() {

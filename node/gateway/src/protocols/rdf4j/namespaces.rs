@@ -93,7 +93,7 @@ pub async fn set(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Pr
     let name = &name_in(exchange);
     let limit = SizeLimit { bytes: BODY_BYTES_MAX, advice: "send only the IRI of the namespace" };
     let content = exchange.short_body(body, limit).await?;
-    let text = beam_engine::decode(content)
+    let text = beam_wire::env::text::decode(&content)
         .map_err(|_| Problem::invalid("the namespace is not UTF-8 text"))?;
     let namespace = text.trim();
     exchange.record.select([("namespace", namespace)].into_iter());

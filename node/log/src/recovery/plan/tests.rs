@@ -9,6 +9,7 @@ use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::log::{
     EpochStart, LeaderId, LogInfoReply, LogProveReply, LogRecoverReply, LogStatusReply, Place,
+    Standing, shared_up_to,
 };
 use beam_wire::message::view::Served;
 use beam_wire::{Range, Space};
@@ -130,7 +131,9 @@ impl Survey {
         let reply = self.replies.get(node).cloned().ok_or("timeout")?;
         let LogStatusReply { info, last_term, epochs, .. } = reply.status.clone();
         let raft_id = self.leaders.get(node).copied().unwrap_or_default();
-        let known = self.replies.values().map(|reply| reply.status.info.committed);
+        let all = self.replies.values().map(|reply| &reply.status.info);
+        let known =
+            all.filter(|other| other.epoch == info.epoch).filter_map(|other| other.committed);
         let committed = known.max().unwrap_or_default();
         let standing = |view: &ViewData| {
             let Version { epoch, index } = view.place.version;

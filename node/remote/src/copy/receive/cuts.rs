@@ -12,7 +12,6 @@ use crate::copy::replicas::{holds, parts};
 use crate::copy::target::CopyDestination;
 use crate::view::{View, Views};
 use beam_wire::database::DatabaseId;
-use beam_wire::message::Kind;
 use beam_wire::message::view::Served;
 use beam_wire::{CallError, LogIndex, Name, Version};
 use futures::StreamExt;

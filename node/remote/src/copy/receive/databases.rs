@@ -11,7 +11,6 @@ use crate::copy::replicas::{tie_break, usable};
 use crate::copy::target::CopyDestination;
 use crate::view::{Asking, View, Views};
 use beam_wire::database::{Database, DatabaseId};
-use beam_wire::message::Kind;
 use beam_wire::message::database::{Databases, ViewDatabases};
 use beam_wire::message::view::Served;
 use beam_wire::{CallError, Code, LogIndex, Name, Version};

@@ -24,7 +24,7 @@ impl Applied {
         let invalid =
             || format!("cannot read {}: delete it to apply all databases again", path.display());
         let places = match path.exists() {
-            true => serde_json::from_str(&beam_wire::topology::read_text(&path)?)
+            true => serde_json::from_str(&beam_wire::env::text::read_text(&path)?)
                 .with_context(invalid)?,
             false => BTreeMap::new(),
         };

@@ -162,7 +162,7 @@ pub async fn save(
 /// The changes in a directory.
 pub fn read(directory: &Path) -> Result<Vec<Change>> {
     let path = directory.join(LIST);
-    let text = beam_wire::topology::read_text(&path).with_context(|| {
+    let text = beam_wire::env::text::read_text(&path).with_context(|| {
         format!(
             "cannot read {}: name a directory that `beam backup diverged --into` has completed",
             path.display()
