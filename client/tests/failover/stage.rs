@@ -7,7 +7,7 @@ use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
-    ApiCommitted, ApiTransact, CommittedReply, Outcome, QueryReply, Shape, TransactReply,
+    ApiCommitted, ApiPlace, ApiTransact, CommittedReply, Outcome, QueryReply, Shape, TransactReply,
 };
 use beam_wire::message::hello::Hello;
 use beam_wire::message::request::{ApiEvaluate, ApiModify, UpdateReply};
@@ -203,7 +203,12 @@ impl Service for Script {
             Kind::ApiModify => Box::pin(script.update(call)),
             Kind::ApiTransact => Box::pin(script.transact(call)),
             Kind::ApiCommitted => Box::pin(script.committed(call)),
-            Kind::ApiRetry | Kind::ApiProgress | Kind::ApiPlace => {
+            Kind::ApiPlace => Box::pin(async move {
+                let mut call = call.open::<ApiPlace>()?;
+                let place = call.request.place;
+                call.reply(&place).await
+            }),
+            Kind::ApiRetry | Kind::ApiProgress => {
                 Box::pin(std::future::ready(Err(fault(Code::UnknownKind))))
             }
             other => panic!("unexpected call {other:?}"),

@@ -89,13 +89,15 @@ fn with_an_idempotency_key_a_timeout_means_an_unknown_outcome() {
 fn a_time_limit_is_the_same_error_if_the_node_notices_it_first() {
     play(|stage| async move {
         stage.query().await.unwrap();
-        stage.will("api-va", &[Fails(Code::Deadline); 3]);
+        stage.will("api-va", &[Fails(Code::Deadline); 2]);
         let query = stage.query().await.unwrap_err();
         let update = stage.client.update("INSERT DATA {}").await.unwrap_err();
         for error in [query, update] {
             assert!(error.is_retryable() && error.is_time_limit(), "{error:?}");
         }
 
+        // The first call asks whether the key is committed.
+        stage.will("api-va", &[Answers(1), Fails(Code::Deadline)]);
         let id = TransactionId::new(AT.index, 7);
         let keyed = stage.client.update_as(id, "INSERT DATA {}").await.unwrap_err();
         assert!(keyed.may_be_known_later() && keyed.is_time_limit(), "{keyed:?}");

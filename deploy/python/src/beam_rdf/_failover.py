@@ -189,7 +189,7 @@ class _Attempts:
             gateway.failed_at = time.monotonic()
             raise failure
 
-        if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, *TlsError)):
+        if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, TlsError)):
             raise failure
         if self._kind is Kind.STEP and isinstance(failure, TimeLimitError):
             raise failure
@@ -213,7 +213,7 @@ class _Attempts:
         """The error after the last attempt. A failure of the request itself says more than a gateway that is down."""
         failures = list(self._failures.values())
         telling = next((failure for failure in reversed(failures) if self._is_costly(failure)), failures[-1])
-        if isinstance(telling, (TimeLimitError, *TlsError)):
+        if isinstance(telling, (TimeLimitError, TlsError)):
             return telling
 
         error: BeamError
