@@ -95,7 +95,7 @@ fn a_negated_path_of_rdf_star_finds_other_reifiers_or_is_refused() {
     let beam = home.dev();
     let mark = |path: &str| format!("INSERT {{ ?r :marked 1 }} WHERE {{ ?r {path} ?o }}");
     let marked = "SELECT ?r { ?r :marked 1 }";
-    update(&beam, "INSERT DATA { :r rdf:reifies <<( :a :p :b )>> }");
+    update(&beam, "INSERT DATA { << :a :p :b ~ :r >> :src 2 }");
     star_update(&beam, &mark("(!:src)+"));
     assert_eq!(star_query(&beam, marked), "urn:r");
 

@@ -21,7 +21,7 @@ pub(crate) enum SettingsWrite {
     #[default]
     None,
     Settings,
-    /// It changes the shapes, and perhaps other settings.
+    /// The shapes change, and perhaps other settings.
     Shapes,
 }
 
