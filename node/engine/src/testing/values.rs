@@ -67,7 +67,12 @@ pub fn compare(database: &dyn Database, dataset: &Dataset, seeds: std::ops::Rang
     for seed in seeds {
         let query =
             Generator::new(seed).fill(VALUE_QUERIES[seed as usize % VALUE_QUERIES.len()], u32::MAX);
-        let [found, expected] = [database, &plain].map(|database| answer(database, &query));
+        let expected = match answer(&plain, &query) {
+            // Another plan need not meet the row whose value is beyond a limit.
+            Err(error) if error.contains("keep its operands out") => continue,
+            expected => expected.unwrap_or_else(|error| panic!("{query}: {error}")),
+        };
+        let found = answer(database, &query).unwrap_or_else(|error| panic!("{query}: {error}"));
         let first =
             (0..found.len().max(expected.len())).find(|row| found.get(*row) != expected.get(*row));
         differences.extend(first.map(|row| {
@@ -84,10 +89,8 @@ pub fn compare(database: &dyn Database, dataset: &Dataset, seeds: std::ops::Rang
 
 /// Returns the rows of a query for comparison. ORDER BY, MIN and MAX may choose any of several
 /// equal values, so their rows are compared by their sort keys.
-fn answer(database: &dyn Database, query: &str) -> Vec<Vec<Option<String>>> {
-    let (_, rows) = database
-        .query(&format!("{PREFIXES} {query}"), None)
-        .unwrap_or_else(|error| panic!("{query}: {error}"));
+fn answer(database: &dyn Database, query: &str) -> Result<Vec<Vec<Option<String>>>, String> {
+    let (_, rows) = database.query(&format!("{PREFIXES} {query}"), None)?;
     let is_by_value = ["ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
     let text = |term: Term| if is_by_value { sort_key(&term) } else { term.to_string() };
     let mut rows = Vec::from_iter(
@@ -96,5 +99,5 @@ fn answer(database: &dyn Database, query: &str) -> Vec<Vec<Option<String>>> {
     if !query.contains("ORDER BY") {
         rows.sort();
     }
-    rows
+    Ok(rows)
 }
