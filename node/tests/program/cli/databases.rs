@@ -1,0 +1,309 @@
+//! Several databases in one cluster, through the commands and through the SDK.
+
+use crate::cli::{BEAM, Cluster, serving};
+use beam_client::{
+    Builder, Client, ClientError, CopyOptions, ErrorKind, LoadError, Position, SHAPES_GRAPH, Term,
+};
+use beam_testbed::output::{fails, succeeds};
+use beam_testbed::{Home, TopologyBuilder};
+use beam_wire::Role;
+use futures::stream::{self, StreamExt};
+use serde_json::Value;
+use std::process::Output;
+
+/// Under shapes, a transaction with this many facts does not fit into the memory of a query.
+const MANY_FACTS: usize = 4500;
+const QUERY_MEMORY_MIB: u32 = 2;
+
+const DATA: &str = r#"PREFIX ex: <urn:x:>
+    ex:a a ex:Item ; ex:name "Ann"@en-US--ltr ; ex:size 01 ; ex:part _:shared ; ex:says <<( _:shared ex:p 1.50 )>> .
+    ex:g { _:shared ex:name "in a graph" }
+    _:graph { ex:a ex:p ex:b }"#;
+
+const SHAPES: &str = "PREFIX ex: <urn:x:> PREFIX sh: <http://www.w3.org/ns/shacl#>
+    ex:S sh:targetClass ex:Item ; sh:property [ sh:path ex:name ; sh:minCount 1 ] .";
+
+const BREAKS_SHAPES: &str = "INSERT DATA { <urn:x:nameless> a <urn:x:Item> }";
+
+#[test]
+fn commands_and_programs_keep_databases_apart_and_copy_them() {
+    let nodes = TopologyBuilder::new(&["va"]).node("all", "va", &Role::ALL).partition(1, 2);
+    let nodes = nodes.node("view", "va", &[Role::View]).partition(2, 2);
+    let topology = nodes
+        .with(|it| (it.query.memory_mib, it.verdicts.slots_log2) = (Some(QUERY_MEMORY_MIB), 16));
+    let home = Home::new(BEAM, &topology.build_on_loopback().unwrap()).unwrap();
+    let cluster = Cluster { process: serving(&home), home };
+
+    mistakes_create_nothing(&cluster);
+    let shop = fill_shop(&cluster);
+    a_copy_has_everything_and_can_be_undone(&cluster, &shop);
+    a_drop_is_undone_from_the_history_or_a_backup(&cluster, &shop);
+    a_copy_with_shapes_may_exceed_the_memory_of_a_query(&cluster);
+
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let builder = Client::builder().topology(cluster.home.path().join("topology.toml"));
+        let client = builder.certs(cluster.home.certs()).client("admin").open().await.unwrap();
+        a_failed_copy_leaves_nothing(&client).await;
+        loads_and_feeds_end_with_their_database(&client).await;
+    });
+}
+
+/// Runs a command whose words have no spaces.
+fn beam(cluster: &Cluster, line: &str) -> Output {
+    cluster.beam(&Vec::from_iter(line.split(' ')))
+}
+
+fn json(cluster: &Cluster, line: &str) -> Value {
+    serde_json::from_str(&succeeds(&beam(cluster, &format!("{line} --output json")))).unwrap()
+}
+
+fn names(cluster: &Cluster) -> Vec<String> {
+    let listed = json(cluster, "database list");
+    listed["databases"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["name"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+/// Runs the command that another one has printed to undo itself.
+fn undo(cluster: &Cluster, done: &Value) {
+    succeeds(&beam(
+        cluster,
+        &format!("{} --yes", done["undo"].as_str().unwrap().strip_prefix("beam ").unwrap()),
+    ));
+}
+
+/// The data, the shapes and the settings, each fact on a line. An export does not read as a copy
+/// does.
+fn content(cluster: &Cluster, database: &str) -> Vec<String> {
+    let system = "SELECT * FROM <urn:beam:config> { ?s ?p ?o }";
+    let system =
+        succeeds(&cluster.beam(&["query", system, "--output", "tsv", "--database", database]));
+    let data = succeeds(&cluster.beam(&["export", "--database", database]));
+    let mut lines = Vec::from_iter(data.lines().chain(system.lines().skip(1)).map(str::to_owned));
+    lines.sort();
+    lines
+}
+
+fn mistakes_create_nothing(cluster: &Cluster) {
+    cluster.file("data.trig", DATA);
+    for line in
+        ["query ASK{}", "load data.trig", "history", "config list", "shell", "database drop"]
+    {
+        let option = if line == "database drop" { "" } else { " --database" };
+        fails(&beam(cluster, &format!("{line}{option} shop")), 1, &["there is no database `shop`"]);
+    }
+    fails(&beam(cluster, "database copy shop staging"), 1, &["there is no database `shop`"]);
+    fails(&beam(cluster, "database create a/b"), 2, &["invalid database name"]);
+    fails(&beam(cluster, "database create shop --client writer"), 5, &["admin"]);
+    fails(&beam(cluster, "database create default"), 1, &["exists"]);
+    fails(&beam(cluster, "database drop default --yes"), 1, &["cannot be dropped"]);
+    fails(
+        &beam(cluster, "database copy default default --replace"),
+        1,
+        &["both source and target"],
+    );
+    fails(&beam(cluster, "status --database shop"), 2, &["--database"]);
+    assert_eq!(names(cluster), ["default"]);
+}
+
+/// Returns its content.
+fn fill_shop(cluster: &Cluster) -> Vec<String> {
+    succeeds(&beam(cluster, "database create shop"));
+    let loaded = json(cluster, "load data.trig --database shop");
+    assert!(loaded["revert"].as_str().unwrap().ends_with(" --database shop"), "{loaded}");
+    cluster.file("shapes.ttl", SHAPES);
+    for line in [
+        &format!("load shapes.ttl --graph {SHAPES_GRAPH}"),
+        "config set inference rdfs",
+        "config set union-default-graph true",
+        "config set allow-shacl-warnings true",
+        "index add text --predicate ex:name --no-wait",
+    ] {
+        let mut command = cluster.home.command(&Vec::from_iter(line.split(' ')));
+        succeeds(&command.env("BEAM_DATABASE", "shop").output().unwrap());
+    }
+
+    assert_eq!(content(cluster, "default"), [""; 0]);
+    fails(
+        &beam(cluster, "query ASK{} --database shop --client reader"),
+        1,
+        &["there is no database `shop`"],
+    );
+    let shop = content(cluster, "shop");
+    assert_eq!(shop.len(), 7 + 4 + 6, "{shop:#?}");
+    shop
+}
+
+fn a_copy_has_everything_and_can_be_undone(cluster: &Cluster, shop: &[String]) {
+    let receipt = "GRAPH <urn:beam:config> { <urn:beam:key:1> <urn:beam:receipt:0> 'of shop' }";
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("INSERT DATA {{ {receipt} }}"),
+        "--database",
+        "shop",
+    ]));
+    assert_eq!(
+        json(cluster, "database copy shop staging")["facts"],
+        shop.len() + 1,
+        "a retry would be applied twice"
+    );
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("DELETE DATA {{ {receipt} }}"),
+        "--database",
+        "staging",
+    ]));
+    assert_eq!(content(cluster, "staging"), shop);
+    fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("DELETE DATA {{ {receipt} }}"),
+        "--database",
+        "shop",
+    ]));
+
+    succeeds(&cluster.beam(&["update", BREAKS_SHAPES]));
+    succeeds(&beam(cluster, "config set prefix.old urn:old:"));
+    let default = content(cluster, "default");
+    fails(&beam(cluster, "database copy default staging"), 1, &["exists already", "--replace"]);
+    fails(&beam(cluster, "database copy default staging --replace"), 2, &["--yes"]);
+    succeeds(&beam(cluster, "database copy default staging --replace --plan"));
+    for (source, target, after, before) in
+        [("default", "staging", &*default, shop), ("shop", "default", shop, &default)]
+    {
+        let copied = json(cluster, &format!("database copy {source} {target} --replace --yes"));
+        assert_eq!(content(cluster, target), after);
+        undo(cluster, &copied);
+        assert_eq!(content(cluster, target), before);
+    }
+
+    let then = json(cluster, "database list")["at"].as_str().unwrap().to_owned();
+    succeeds(&cluster.beam(&[
+        "update",
+        "DROP ALL ; INSERT DATA { <urn:a> <urn:b> 1 }",
+        "--database",
+        "staging",
+    ]));
+    succeeds(&beam(cluster, &format!("database copy staging staging --at {then} --replace --yes")));
+    assert_eq!(content(cluster, "staging"), shop);
+}
+
+fn a_drop_is_undone_from_the_history_or_a_backup(cluster: &Cluster, shop: &[String]) {
+    succeeds(&beam(cluster, "backup saved"));
+    fails(&beam(cluster, "database drop shop"), 2, &["--yes"]);
+    let dropped = json(cluster, "database drop shop --yes");
+    assert_eq!(names(cluster), ["default", "staging"]);
+
+    let listed = json(cluster, "database list --dropped");
+    let last = listed["databases"][1]["last_version"].as_str().unwrap();
+    assert_eq!(dropped["undo"], format!("beam database copy shop shop --at {last}"));
+    let index = last.split_once('.').unwrap().1;
+    assert_eq!(
+        succeeds(&beam(cluster, &format!("query ASK{{ex:a?p?o}} --database shop --at {index}"))),
+        "true\n"
+    );
+    undo(cluster, &dropped);
+    assert_eq!(content(cluster, "shop"), shop);
+
+    let scratch = cluster.home.path().join("scratch");
+    std::fs::create_dir(&scratch).unwrap();
+    fails(
+        &beam(cluster, "database copy other restored --from saved --scratch scratch"),
+        1,
+        &["other", "shop"],
+    );
+    assert_eq!(names(cluster), ["default", "shop", "staging"]);
+    succeeds(&beam(cluster, "database copy shop restored --from saved --scratch scratch"));
+    assert_eq!(content(cluster, "restored"), shop);
+    assert_eq!(std::fs::read_dir(scratch).unwrap().count(), 0);
+}
+
+fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(cluster: &Cluster) {
+    let line = |n| {
+        format!("<urn:s{n}> <urn:p> \"value {n}\" {} .\n", if n % 2 == 0 { "" } else { "<urn:g>" })
+    };
+    cluster.file("many.nq", &String::from_iter((0..MANY_FACTS).map(line)));
+    succeeds(&beam(cluster, "load many.nq --batch 500 --database shop"));
+
+    let copied = beam(cluster, "database copy shop staging --replace --yes");
+    fails(&copied, 0, &["and validated afterwards"]);
+    let said = String::from_utf8_lossy(&copied.stderr);
+    let first =
+        said.split("committed at version ").nth(1).and_then(|rest| rest.split(',').next()).unwrap();
+    let has_shapes = "ASK { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { ?s ?p ?o } }";
+    let guarded = cluster.beam(&["query", has_shapes, "--database", "staging", "--at", first]);
+    assert_eq!(succeeds(&guarded).trim(), "true", "a copy that is killed here leaves the shapes");
+    assert_eq!(content(cluster, "staging"), content(cluster, "shop"));
+    fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
+}
+
+fn fact(number: u32) -> [Term; 3] {
+    [Term::Iri("urn:s".into()), Term::Iri("urn:p".into()), Term::string(number.to_string())]
+}
+
+fn batch(number: u32) -> Builder {
+    let mut batch = Builder::new();
+    batch.insert(fact(number), None).unwrap();
+    batch
+}
+
+async fn a_failed_copy_leaves_nothing(client: &Client) {
+    let before = client.databases().await.unwrap();
+    let breaking = stream::iter([Ok((fact(1), None)), Err(ClientError::Over)]);
+    let failed = client.copy_facts(breaking, "new", CopyOptions::default()).await;
+    assert!(matches!(failed, Err(ClientError::Over)), "{failed:?}");
+
+    for (source, target, kind) in [
+        ("missing", "new", ErrorKind::NoDatabase),
+        ("default", "shop", ErrorKind::DatabaseExists),
+        ("default", "a b", ErrorKind::RequestRejected),
+    ] {
+        let error = client.copy_database(source, target, CopyOptions::default()).await.unwrap_err();
+        assert_eq!(error.kind(), kind, "{error}");
+    }
+    assert_eq!(client.create_database("shop").await.unwrap_err().kind(), ErrorKind::DatabaseExists);
+    assert_eq!(client.databases().await.unwrap(), before);
+}
+
+async fn loads_and_feeds_end_with_their_database(client: &Client) {
+    let own = client.database("own");
+    let created = own.create_database("own").await.unwrap();
+    assert_eq!(
+        own.query_all("ASK { ?s ?p ?o }", Position::Recent).await.unwrap().boolean(),
+        Some(false)
+    );
+
+    // With one transaction in flight, the second batch is asked for when the first is committed.
+    let batches = stream::iter([1, 2]).then(async |number| {
+        if number == 2 {
+            client.drop_database("own").await?;
+            client.create_database("own").await?;
+        }
+        Ok::<_, ClientError>(batch(number))
+    });
+    let Err(LoadError::Write { error, .. }) = own.load(batches, 1, |_| {}).await else {
+        panic!("it has gone on")
+    };
+    assert_eq!(error.kind(), ErrorKind::NoDatabase, "{error}");
+
+    own.write(batch(3)).await.unwrap();
+    let mut feed = own.watch(created);
+    assert_eq!(feed.next().await.unwrap().facts[0].fact, fact(1));
+    let error = loop {
+        match feed.next().await {
+            Ok(changes) => {
+                assert!(changes.facts.iter().all(|change| !change.inserted), "{changes:?}")
+            }
+            Err(error) => break error,
+        }
+    };
+    assert_eq!(error.kind(), ErrorKind::NoDatabase, "{error}");
+    assert_eq!(
+        feed.next().await.unwrap_err().kind(),
+        ErrorKind::NoDatabase,
+        "a retry stays in the old database"
+    );
+}

@@ -1,0 +1,315 @@
+//! `beam query`, `update` and `load` with `--url`, from a folder without a topology or a
+//! certificate.
+
+use crate::cli::BEAM;
+use crate::cli::serve::serve;
+use beam_server::local::ports::free_address;
+use beam_testbed::Home;
+use beam_testbed::output::{fails, succeeds, text};
+use serde_json::Value;
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::process::Output;
+use std::sync::mpsc::{Receiver, channel};
+
+const ZOO: &str = r#"@prefix zoo: <http://zoo.example/> .
+    zoo:tom zoo:name "Tom"@en, "توم"@ar--rtl, "a\t\"b\"\n\u001B" ; zoo:age 007 ; zoo:owner [ zoo:name "Ann" ] ;
+        zoo:says <<( zoo:tom zoo:age 7 )>> .
+    zoo:mice { zoo:jerry zoo:flees zoo:tom }"#;
+
+/// A database with TLS and tokens, and a colleague who knows only its URL, its certificate and a
+/// token.
+struct Site {
+    server: Home,
+    colleague: Home,
+    url: String,
+    token: String,
+}
+
+impl Site {
+    fn remote(&self, arguments: &[&str]) -> Output {
+        let variables = [
+            ("BEAM_URL", self.url.as_str()),
+            ("BEAM_TOKEN", &self.token),
+            ("BEAM_TLS_CA", "https.pem"),
+        ];
+        self.colleague.command(arguments).envs(variables).output().unwrap()
+    }
+
+    fn file(&self, name: &str, content: impl AsRef<[u8]>) {
+        fs::write(self.colleague.path().join(name), content).unwrap();
+    }
+
+    fn count(&self, graph: &str) -> String {
+        let query = format!("SELECT (COUNT(*) AS ?n) {{ GRAPH {graph} {{ ?s ?p ?o }} }}");
+        succeeds(&self.remote(&["query", &query, "--output", "csv"]))
+            .lines()
+            .nth(1)
+            .unwrap()
+            .to_owned()
+    }
+}
+
+#[test]
+fn a_url_and_a_token_are_enough() {
+    let (server, colleague) = (Home::empty(BEAM).unwrap(), Home::empty(BEAM).unwrap());
+    let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    fs::write(server.path().join("https.key"), certified.signing_key.serialize_pem()).unwrap();
+    for home in [&server, &colleague] {
+        fs::write(home.path().join("https.pem"), certified.cert.pem()).unwrap();
+    }
+    let create =
+        |line: &str| succeeds(&server.run(&Vec::from_iter(line.split(' ')))).trim().to_owned();
+    let token = create("token create ann --role writer");
+    let reader = create("token create bob");
+    let small = create("token create small --role writer --body-mib 0.01");
+    let address = free_address().unwrap().to_string();
+    let tls = [
+        "--tls-cert",
+        "https.pem",
+        "--tls-key",
+        "https.key",
+        "--tokens",
+        "tokens.json",
+        "--listen",
+        &address,
+    ];
+    let _process = serve(&server, &tls);
+    let site = Site { server, colleague, url: format!("https://{address}/sparql"), token };
+
+    site.file("zoo.trig", ZOO);
+    let loaded: Value =
+        serde_json::from_str(&succeeds(&site.remote(&["load", "zoo.trig", "--json"]))).unwrap();
+    assert_eq!(loaded["files"], serde_json::json!([{ "name": "zoo.trig", "facts": 8 }]));
+    let history = succeeds(&site.server.run(&["history"]));
+    assert!(
+        history.contains("zoo.trig") && history.contains(loaded["load"].as_str().unwrap()),
+        "{history}"
+    );
+    results_and_errors_are_those_of_quic(&site);
+    updates_say_what_they_have_changed(&site);
+    a_load_changes_all_or_nothing(&site, &small);
+    wrong_credentials_are_named(&site, &reader);
+}
+
+fn results_and_errors_are_those_of_quic(site: &Site) {
+    let rows = "SELECT ?s ?o ?none { ?s ?p ?o } ORDER BY ?s ?p STR(?o)";
+    let triples = "CONSTRUCT { ?s ?p ?o } { ?s ?p ?o } ORDER BY ?s ?p STR(?o)";
+    let cases: &[&[&str]] = &[
+        &["query", rows, "--timeout", "2m"],
+        &["query", rows, "--output", "json"],
+        &["query", triples],
+        &["query", triples, "--output", "csv"],
+        &["query", "ASK { zoo:jerry zoo:flees ?o }", "--output", "xml"],
+        &["query", "SELECT ?s { ?s zoo:flees ?o }", "--union-default-graph=false"],
+        &["query", "SELECT ?s { ?s zoo:age ?o }", "--explain"],
+        &["query", "ASK { zoo:tom zoo:age }"],
+        &["query", "ASK {}", "--at", "999999"],
+        &["update", "INSERT DATA { <relative> <urn:p> 1 }"],
+        &["update", "CLEAR ALL", "--archived"],
+    ];
+    for case in cases {
+        let (remote, direct) = (site.remote(case), site.server.run(case));
+        assert_eq!(
+            (remote.status.code(), text(&remote)),
+            (direct.status.code(), text(&direct)),
+            "{case:?}"
+        );
+    }
+    assert!(
+        succeeds(&site.remote(cases[0])).contains("zoo:tom"),
+        "the load has kept the prefixes of its file"
+    );
+}
+
+fn updates_say_what_they_have_changed(site: &Site) {
+    let insert = "INSERT DATA { GRAPH zoo:mice { zoo:nibbles zoo:flees zoo:tom } }";
+    assert!(
+        succeeds(&site.remote(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n")
+    );
+    let again: Value =
+        serde_json::from_str(&succeeds(&site.remote(&["update", insert, "--json"]))).unwrap();
+    assert_eq!((&again["inserted"], &again["epoch"]), (&0.into(), &1.into()), "{again}");
+    assert_eq!(site.count("zoo:mice"), "2");
+}
+
+fn a_load_changes_all_or_nothing(site: &Site, small: &str) {
+    // The facts take several chunks, so the request is on its way when the mistake is found.
+    let facts: String =
+        (0..600).map(|i| format!("<urn:s{i}> <urn:p> \"{}\" .\n", "x".repeat(4000))).collect();
+    site.file("broken.nt", facts + "<urn:a> <urn:p> oops .\n");
+    let load = ["load", "broken.nt", "--graph", "zoo:mice"];
+    fails(&site.remote(&load), 1, &["broken.nt:601:", "nothing was changed", "--skip-invalid"]);
+    let skipping = [&load[..], &["--skip-invalid"]].concat();
+    fails(
+        &site.remote(&[&skipping[..], &["--token", small]].concat()),
+        1,
+        &["--body-mib", "Nothing was changed"],
+    );
+    assert_eq!(site.count("zoo:mice"), "2");
+    assert!(text(&site.remote(&skipping)).contains("skipped 1 invalid part"));
+    assert_eq!(site.count("zoo:mice"), "602");
+
+    let utf16 = "\u{FEFF}<a> <p> \"é\" .\r\n".encode_utf16().flat_map(u16::to_le_bytes);
+    site.file("one.ttl", Vec::from_iter(utf16));
+    fails(&site.remote(&["load", "zoo.trig", "--replace"]), 1, &["only one graph can be replaced"]);
+    succeeds(&site.remote(&[
+        "load",
+        "one.ttl",
+        "--graph",
+        "zoo:mice",
+        "--base",
+        "zoo:",
+        "--replace",
+    ]));
+    assert_eq!(
+        succeeds(&site.remote(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])),
+        "?s     ?o\nzoo:a  é\n"
+    );
+    site.file("empty.nt", "");
+    let emptying = ["load", "empty.nt", "--graph", "zoo:mice", "--replace", "--allow-empty"];
+    fails(&site.remote(&emptying[..5]), 1, &["no valid fact", "--allow-empty"]);
+    succeeds(&site.remote(&emptying));
+    assert_eq!(site.count("zoo:mice"), "0");
+}
+
+fn wrong_credentials_are_named(site: &Site, reader: &str) {
+    site.file("bob.token", format!("\u{FEFF}{reader}\r\n"));
+    succeeds(&site.remote(&["query", "ASK {}", "--token-file", "bob.token"]));
+    fails(&site.remote(&["update", "CLEAR ALL", "--token-file", "bob.token"]), 5, &["role writer"]);
+    fails(&site.remote(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
+    // The refusal of the prefixes is no syntax error.
+    let prefixed = ["query", "ASK { zoo:a ?p ?o }"];
+    fails(
+        &site.remote(&[&prefixed[..], &["--token", "beam_0"]].concat()),
+        5,
+        &["unknown or revoked"],
+    );
+    let elsewhere = site.remote(&[&prefixed[..], &["--database", "typo"]].concat());
+    assert!(text(&elsewhere).contains("typo"), "{}", text(&elsewhere));
+
+    let query = ["query", "ASK {}", "--url", &site.url];
+    fails(&site.colleague.run(&query), 1, &["is not trusted", "--tls-ca"]);
+    fails(
+        &site.colleague.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()),
+        5,
+        &["BEAM_TOKEN"],
+    );
+
+    for arguments in [&["query", "--help"][..], &["query", "ASK {}", "--token-file", &site.token]] {
+        assert!(!text(&site.remote(arguments)).contains(&site.token), "{arguments:?}");
+    }
+    fails(
+        &site.remote(&["query", "ASK {}", "--stats"]),
+        2,
+        &["--stats does not work through a gateway", "BEAM_URL"],
+    );
+    fails(&site.remote(&["load", "zoo.trig", "--no-wait"]), 2, &["--no-wait"]);
+    fails(&site.remote(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
+    fails(&site.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
+    let topology = site.server.path().join("topology.toml");
+    let direct =
+        site.remote(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
+    assert_eq!(succeeds(&direct), "true\n", "an option takes precedence over BEAM_URL");
+}
+
+/// A server that sends these responses, each on a connection of its own. Returns its URL, and the
+/// heads of the requests.
+#[allow(clippy::disallowed_methods, reason = "a test's own server needs no Env")]
+fn mock(responses: Vec<String>) -> (String, Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (heads, received) = channel();
+    std::thread::spawn(move || {
+        for (response, connection) in responses.into_iter().zip(listener.incoming()) {
+            let mut connection = BufReader::new(connection.unwrap());
+            let lines =
+                connection.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+            let head = Vec::from_iter(lines).join("\n");
+            let length =
+                header(&head, "content-length").map_or(0, |length| length.parse().unwrap());
+            connection.read_exact(&mut vec![0; length]).unwrap();
+            drop(heads.send(head));
+            connection.get_mut().write_all(response.as_bytes()).unwrap();
+        }
+    });
+    (url, received)
+}
+
+fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
+    head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+}
+
+fn response(status: &str, headers: &str, body: &str) -> String {
+    format!("HTTP/1.1 {status}\r\nconnection: close\r\n{headers}\r\n\r\n{body}")
+}
+
+#[test]
+fn a_result_that_is_cut_off_is_a_failure() {
+    let home = Home::empty(BEAM).unwrap();
+    let rows =
+        r#"{"head":{"vars":["s"]},"results":{"bindings":[{"s":{"type":"uri","value":"urn:a"}}"#;
+    let triple = "<urn:a> <urn:p> <urn:b> .\n";
+    let chunk = format!("{:x}\r\n{triple}\r\n", triple.len());
+    let cases = [
+        ("application/sparql-results+json", rows, 4, "the result is incomplete"),
+        (
+            "application/n-triples\r\ntransfer-encoding: chunked",
+            &chunk,
+            4,
+            "the result is incomplete",
+        ),
+        ("application/n-triples\r\ncontent-length: 1000", triple, 4, "the result is incomplete"),
+        ("application/n-triples", triple, 1, "does not mark its end"),
+        ("text/html", "<p>Sign in</p>", 1, "check the URL"),
+    ];
+    for (headers, body, code, says) in cases {
+        let (url, _) = mock(vec![response("200 OK", &format!("content-type: {headers}"), body)]);
+        fails(
+            &home.run(&["query", "DESCRIBE <urn:a>", "--output", "json", "--url", &url]),
+            code,
+            &[says],
+        );
+    }
+}
+
+#[test]
+fn the_token_follows_no_redirect() {
+    let home = Home::empty(BEAM).unwrap();
+    let (elsewhere, requests) = mock(vec![response("200 OK", "content-length: 0", "")]);
+    let (url, _) = mock(vec![response(
+        "307 Temporary Redirect",
+        &format!("location: {elsewhere}/?t=beam_secret"),
+        "",
+    )]);
+    let output = home.run(&["update", "CLEAR ALL", "--url", &url, "--token", "beam_secret"]);
+    fails(&output, 1, &["redirects to", &elsewhere]);
+    assert!(
+        !text(&output).contains("beam_secret") && requests.try_recv().is_err(),
+        "{}",
+        text(&output)
+    );
+}
+
+#[test]
+fn an_update_whose_answer_is_lost_is_repeated_with_its_key() {
+    let home = Home::empty(BEAM).unwrap();
+    let replayed = r#"{"version":"1.7","inserted":null,"deleted":null,"exact":false}"#;
+    let bad_gateway = response("502 Bad Gateway", "content-length: 0", "");
+    let (url, requests) =
+        mock(vec![String::new(), bad_gateway, response("200 OK", "server: mock", replayed)]);
+    let output = home.run(&["update", "CLEAR ALL", "--url", &url]);
+    assert_eq!(succeeds(&output), "committed at version 1.7 (facts not counted)\n");
+    let keys = Vec::from_iter(
+        requests.try_iter().map(|head| header(&head, "idempotency-key").unwrap().to_owned()),
+    );
+    assert_eq!(keys, [keys[0].as_str(); 3]);
+
+    let (url, _) = mock(vec![String::new(), response("403 Forbidden", "content-length: 0", "")]);
+    fails(
+        &home.run(&["update", "CLEAR ALL", "--url", &url]),
+        1,
+        &["it may be committed", "/outcome?key="],
+    );
+}

@@ -1,0 +1,160 @@
+//! The health checks of nodes that run as processes, and find each other by a host name.
+
+use crate::http::cluster::{BEAM, Expect, Home, Server, becomes};
+use beam_control::telemetry::traces::plain_http;
+use beam_server::local::ports::free_address;
+use beam_testbed::{Process, TopologyBuilder};
+use beam_wire::Role;
+use beam_wire::topology::Address;
+use std::time::Duration;
+
+#[test]
+fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
+    let home = home_with_host_names();
+    let start = |name: &str| {
+        Server::start(
+            &mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")),
+        )
+    };
+    let status = |node: &Server| node.get("/health").reply().status;
+    let lacks_log =
+        |node: &Server| node.get("/health").expect(503).text().contains("the log cannot be read");
+
+    // Neither node is ready before the other log node has started, and the log forms all the same.
+    let (first, mut view) = (start("log-va"), start("view-va"));
+    for node in [&first, &view] {
+        assert_eq!(node.get("/health/live").expect(200).text(), "ok\n");
+        becomes(true, || lacks_log(node));
+    }
+    view.get("/health").header("host", "other.example").refused(503, "the node is not ready");
+    let second = start("log-or");
+    for node in [&first, &second, &view] {
+        becomes(200, || status(node));
+    }
+    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
+    assert!(home.run("log members").unwrap().contains("log-or"));
+
+    // A view that has caught up still serves recent reads without a quorum. One that starts cannot
+    // know what it lacks.
+    drop(second);
+    view.get("/health").expect(200);
+    view.process.stop().unwrap();
+    let view = start("view-va");
+    becomes(true, || lacks_log(&view));
+    for node in [&first, &view] {
+        node.get("/health/live").header("host", "other.example").expect(200);
+    }
+    let _second = start("log-or");
+    becomes(200, || status(&view));
+}
+
+#[test]
+fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
+    let home = home_with_host_names();
+    let (strict, patient) =
+        (home.token("strict --max-age 1ms"), home.token("patient --max-age 1h"));
+    let start = |name: &str| {
+        Server::start(
+            &mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")),
+        )
+    };
+    let (_first, second, view) = (start("log-va"), start("log-or"), start("view-va"));
+    becomes(200, || view.get("/health").reply().status);
+    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
+
+    let gateway = home.gateway("--tokens tokens.json");
+    let get = |token: &str, more: &str| {
+        gateway.get(&format!("/sparql?query=ASK{{?s ?p 1}}&timeout=1&{more}")).bearer_auth(token)
+    };
+    assert!(get(&strict, "").expect(200).text().contains("true"));
+    get(&strict, "max-age=soon").refused(400, "such as 500ms");
+    get(&strict, "at=1.1&max-age=1s").refused(400, "only one of them");
+    assert!(
+        home.run("query --at 1.1 --max-age 1s ASK{}").unwrap_err().contains("only one of them")
+    );
+
+    drop(second);
+    for (token, more) in [
+        (&patient, ""),
+        (&patient, "at=recent"),
+        (&strict, "max-age=1h"),
+        (&strict, "at=recent&max-age=3600"),
+    ] {
+        get(token, more).expect(200);
+    }
+    for (token, more) in
+        [(&strict, ""), (&strict, "at=recent"), (&patient, "max-age=0"), (&patient, "at=latest")]
+    {
+        get(token, more).expect(503);
+    }
+    gateway.get("/store?default&max-age=1h").bearer_auth(&strict).expect(200);
+    let ask_with = |token: &str| {
+        home.run(
+            format!("query --timeout 1 ASK{{}} --url http://{} --token {token}", gateway.address())
+                .as_str(),
+        )
+    };
+    assert_eq!((ask_with(&patient).as_deref(), ask_with(&strict).is_ok()), (Ok("true"), false));
+    for way in [String::new(), format!("--url http://{} --token {strict}", gateway.address())] {
+        let ask =
+            |age: &str| home.run(format!("query --timeout 1 --max-age {age} ASK{{}} {way}").trim());
+        assert_eq!((ask("1h").as_deref(), ask("1ms").is_ok()), (Ok("true"), false), "{way}");
+    }
+}
+
+/// Two voters and a view, all at `localhost`, in a file as Windows PowerShell saves it.
+fn home_with_host_names() -> Home {
+    let nodes = TopologyBuilder::new(&["va", "or"]).everywhere("log", &[Role::Log]);
+    let mut topology =
+        nodes.node("view-va", "va", &[Role::View, Role::Api]).build_on_loopback().unwrap();
+    topology.verdicts.slots_log2 = 16;
+    topology.zone = "beam.invalid".into();
+    for node in &mut topology.nodes {
+        let port = free_address().unwrap().port();
+        node.address = Address::Host { name: "localhost".into(), port };
+    }
+    let home = Home(beam_testbed::Home::new(BEAM, &topology).unwrap());
+    let text =
+        format!("\u{FEFF}{}", beam_testbed::to_toml(&topology).unwrap().replace('\n', "\r\n"));
+    std::fs::write(
+        home.path("topology.toml"),
+        Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)),
+    )
+    .unwrap();
+    for command in ["cert ca", "cert node", "cert client --role admin admin"] {
+        home.run(command).unwrap();
+    }
+    home
+}
+
+#[test]
+fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
+    let home = Home::small();
+    let _cluster = home.dev();
+    let address = free_address().unwrap();
+    let (_never_read, stderr) = std::io::pipe().unwrap();
+    let mut command = home.command(&format!("http --listen {address}"));
+    let _gateway =
+        Process::spawn_into(command.env("BEAM_LOG", "beam_node::http=debug"), stderr).unwrap();
+
+    // Each request logs a line, and a pipe holds 64 KiB.
+    let client = plain_http().no_proxy().timeout(Duration::from_secs(20)).build().unwrap();
+    let ask = || client.get(format!("http://{address}/sparql?query=ASK%7B%7D")).send();
+    becomes(true, || ask().is_ok_and(|response| response.status() == 200));
+    (0..1500).for_each(|_| assert_eq!(ask().unwrap().status(), 200));
+}
+
+#[test]
+fn a_node_is_not_live_once_a_restart_would_cure_it() {
+    let home = home_with_host_names();
+    let list_of_views = home.path("data/view/holdings.json");
+    std::fs::create_dir_all(&list_of_views).unwrap();
+    let node =
+        Server::start(&mut home.command("node --name view-va --data data --metrics 127.0.0.1:0"));
+    becomes(true, || node.process.output().contains("runs without its views"));
+    node.get("/health/live").expect(200);
+
+    std::fs::remove_dir(list_of_views).unwrap();
+    becomes(503, || node.get("/health/live").reply().status);
+    node.get("/health/live").refused(503, "must be restarted");
+}

@@ -1,0 +1,33 @@
+//! A query finds a stored blank node by its label, in the graphs that its caller may read.
+
+use crate::queries::cluster::{Cluster, rows, select, sorted};
+use beam_client::{GraphSet, Position, Scope, Statement};
+use beam_engine::testing::convert;
+
+#[test]
+fn a_label_finds_its_blank_node_in_the_readable_graphs() {
+    let cluster = Cluster::start(2);
+    cluster
+        .write(
+            "INSERT DATA { GRAPH :open { :a :p _:b . _:b :q 1 . [] :q 3 } GRAPH :secret { _:b :q \
+             2 } }",
+        )
+        .unwrap();
+    let found = rows(&cluster, "GRAPH :open { :a :p ?node }").concat();
+    let label = found.trim().strip_prefix("_:").expect("it is a blank node");
+    let pattern = format!(
+        "SELECT (STR(?n) AS ?text) {{ VALUES ?label {{ '{label}' 'unknown' }}
+            BIND(<urn:beam:function:blank-node>(?label) AS ?node) GRAPH ?g {{ ?node :q ?n }} }}"
+    );
+    assert_eq!(rows(&cluster, &pattern), ["\"1\" ", "\"2\" "]);
+
+    let scope = Scope {
+        read: Some(GraphSet { default: false, named: ["x:open".into()].into() }),
+        ..Scope::default()
+    };
+    let query = Statement::new(select(&pattern)).scope(scope);
+    let asked =
+        async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+    assert_eq!(sorted(convert(&cluster.runtime.block_on(asked).unwrap().rows)), ["\"1\" "]);
+    assert_eq!(rows(&cluster, "BIND(<urn:beam:function:blank-node>('no label') AS ?node)"), [""]);
+}
