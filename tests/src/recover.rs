@@ -17,8 +17,7 @@ pub async fn plan_recovery(
     let (env, log) = (cluster.env(), cluster.log(from)?);
     // Time for DNS to name the nodes.
     env.sleep(Duration::from_secs(1)).await;
-    let nodes: Vec<Name> =
-        cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+    let nodes = cluster.names(Role::Log);
     Ok(plan(&cluster.topology.cluster, &survey(&env, &log, &nodes).await))
 }
 

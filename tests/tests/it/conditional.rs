@@ -2,12 +2,10 @@
 //! outdated read.
 
 use anyhow::{Result, ensure};
-use beam_client::{Client, ClientError, Position, Transaction};
-use beam_testbed::name;
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_client::{Client, ClientError, Transaction};
+use beam_tests::layouts::one_replica;
+use beam_tests::{ClientExt, SimCluster, integer, iri, ms, name, seconds, simulate};
 use beam_wire::Term;
-use beam_wire::env::sim::SimWorld;
-use beam_wire::term::XSD;
 use futures::future::try_join_all;
 use std::error::Error;
 
@@ -17,23 +15,20 @@ const COUNTER: &str = "SELECT ?n (?n + 1 AS ?next) { <urn:counter> <urn:is> ?n }
 
 /// The story gets clients in `va`, where the leader is, in `or` and in `ie`. A write from `or` is
 /// acknowledged before `ie` hears of it.
-fn story<F: Future<Output = Result<()>>>(story: impl FnOnce([Client; 3]) -> F + Send + 'static) {
-    with_large_stack(|| {
-        SimWorld::run(41, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 16).await?;
-            let clients = cluster.clients(seconds(60)).await?;
-            cluster.env().sleep(seconds(10)).await;
-            for client in clients.values() {
-                client.update("INSERT DATA { <urn:counter> <urn:is> 0 }").await?;
-            }
-            Box::pin(story(["va", "or", "ie"].map(|home| clients[&name(home)].clone()))).await
-        })
+fn story(story: impl AsyncFnOnce([Client; 3]) -> Result<()>) {
+    simulate(41, async |world| {
+        let mut cluster = SimCluster::start_with(world, one_replica).await?;
+        let clients = cluster.clients().await?;
+        cluster.sleep(seconds(10)).await;
+        for client in clients.values() {
+            client.update("INSERT DATA { <urn:counter> <urn:is> 0 }").await?;
+        }
+        story(["va", "or", "ie"].map(|home| clients[&name(home)].clone())).await
     });
 }
 
 fn counter(value: Option<Term>) -> [Term; 3] {
-    [Term::Iri("urn:counter".into()), Term::Iri("urn:is".into()), value.expect("it is bound")]
+    [iri("urn:counter"), iri("urn:is"), value.expect("it is bound")]
 }
 
 async fn increment(tx: Transaction) -> Result<(), ClientError> {
@@ -43,16 +38,15 @@ async fn increment(tx: Transaction) -> Result<(), ClientError> {
 }
 
 async fn expect_counter(client: &Client, expected: u32) -> Result<()> {
-    let rows = client.query_all(COUNTER, Position::Latest).await?.rows;
-    let expected =
-        Term::Literal { lexical: expected.to_string(), datatype: format!("{XSD}integer") };
-    ensure!(rows.len() == 1 && rows[0][0] == Some(expected), "{rows:?}");
+    let rows = client.rows(COUNTER).await?;
+
+    ensure!(rows.len() == 1 && rows[0][0] == Some(integer(expected)), "{rows:?}");
     Ok(())
 }
 
 #[test]
 fn updates_and_transactions_take_one_round_trip_from_every_datacenter() {
-    story(|clients| async move {
+    story(async |clients| {
         for (client, round_trip) in clients.iter().zip([ms(60), ms(60), ms(76)]) {
             client.update(INCREMENT).await?;
             for is_update in [true, false, false, true] {
@@ -75,13 +69,10 @@ fn updates_and_transactions_take_one_round_trip_from_every_datacenter() {
 
 #[test]
 fn an_update_that_finds_nothing_or_fails_has_missed_no_write() {
-    story(|[_, or, ie]| async move {
+    story(async |[_, or, ie]| {
         or.update("INSERT DATA { <urn:job> <urn:is> 1 }").await?;
         ie.update("DELETE WHERE { <urn:job> <urn:is> ?n }").await?;
-        assert_eq!(
-            ie.query_all("ASK { <urn:job> ?p ?o }", Position::Latest).await?.boolean(),
-            Some(false)
-        );
+        assert!(!ie.holds("<urn:job> ?p ?o").await?);
 
         ie.update("INSERT DATA { GRAPH <urn:g> { <urn:job> <urn:is> 1 } }").await?;
         or.update("DELETE DATA { GRAPH <urn:g> { <urn:job> <urn:is> 1 } }").await?;
@@ -92,7 +83,7 @@ fn an_update_that_finds_nothing_or_fails_has_missed_no_write() {
 
 #[test]
 fn the_counts_of_an_update_have_missed_no_write() {
-    story(|[_, or, ie]| async move {
+    story(async |[_, or, ie]| {
         or.update("INSERT DATA { <urn:job> <urn:is> 1 }").await?;
         let (_, effect) = ie.update_counted("DELETE DATA { <urn:job> <urn:is> 1 }").await?;
         assert_eq!(effect.map(|effect| effect.deleted), Some(1));
@@ -105,8 +96,7 @@ fn the_counts_of_an_update_have_missed_no_write() {
         );
         or.update("INSERT DATA { <urn:job> <urn:is> 2 }").await?;
         let (_, effect) = ie.update_counted(&draw).await?;
-        let drawn =
-            ie.query_all("SELECT * { <urn:lot> <urn:is> ?n }", Position::Latest).await?.rows.len();
+        let drawn = ie.rows("SELECT * { <urn:lot> <urn:is> ?n }").await?.len();
         assert_eq!(effect.map(|effect| effect.inserted), Some(drawn as u64));
         Ok(())
     });
@@ -114,7 +104,7 @@ fn the_counts_of_an_update_have_missed_no_write() {
 
 #[test]
 fn a_transaction_that_only_reads_refuses_or_panics_has_missed_no_write() {
-    story(|[_, or, ie]| async move {
+    story(async |[_, or, ie]| {
         let reactions: [fn() -> Result<bool>; 3] =
             [|| Ok(false), || anyhow::bail!("no job"), || panic!("no job")];
         for (job, if_missing) in reactions.into_iter().enumerate() {
@@ -139,7 +129,7 @@ fn a_refusal_is_returned_and_its_error_need_not_be_send() {
     fn sendable<F: Send>(future: F) -> F {
         future
     }
-    story(|[va, ..]| async move {
+    story(async |[va, ..]| {
         let refuse = |tx: Transaction| async move {
             increment(tx).await?;
             Err::<(), Box<dyn Error>>("refused".into())
@@ -151,7 +141,7 @@ fn a_refusal_is_returned_and_its_error_need_not_be_send() {
 
 #[test]
 fn sixteen_writers_of_one_fact_lose_no_increment() {
-    story(|clients| async move {
+    story(async |clients| {
         let write = async |number: usize| {
             let client = &clients[number % 3];
             client.update(INCREMENT).await?;

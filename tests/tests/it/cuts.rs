@@ -4,16 +4,18 @@
 //! the longest time between two of its successes. `BEAM_SEEDS=0..20 cargo test -p beam-tests cuts::
 //! -- --nocapture` prints the median and the worst of 20.
 
+use End::*;
+use Fault::*;
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
-use beam_testbed::name;
-use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_tests::layouts::{one_replica, unpartitioned};
+use beam_tests::{PATIENCE, SimCluster, ms, name, seconds, seeds, simulate};
 use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::{Apply, Change, Entry};
-use beam_wire::{LogIndex, Name, Range, Role};
+use beam_wire::{LogIndex, Name};
 use futures::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -21,15 +23,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The time before a fault, in which each caller succeeds once.
-const CALM: Duration = Duration::from_millis(350);
+const CALM: Duration = ms(350);
 /// The duration of most faults: long enough to see calls resume.
-const SHORT: Duration = Duration::from_millis(1_100);
+const SHORT: Duration = ms(1_100);
 /// A fault of this duration outlasts the connections that it cuts, which time out after 4 s.
-const LONG: Duration = Duration::from_millis(4_600);
+const LONG: Duration = ms(4_600);
 /// The aim for the worst interruption.
-const WORST: Duration = Duration::from_millis(1_500);
+const WORST: Duration = ms(1_500);
 /// With fewer seeds than this, the median may exceed its aim by a quarter.
 const SEEDS_MIN: usize = 5;
 
@@ -60,16 +61,13 @@ enum Call {
     Conditional,
 }
 
-use End::*;
-use Fault::*;
-
 impl Call {
     /// The bound for the median. Two kinds of calls may need the log twice, and a detour makes that
     /// 206 ms each time: a conditional update, and a write beside a killed leader. That write is
     /// hedged, and its client then asks which copy took effect.
     fn median_max(self, fault: Fault, from: &Name) -> Duration {
         let is_hedged = self == Call::Write && fault == Killed("va") && from.as_str() == "va";
-        Duration::from_millis(if self == Call::Conditional || is_hedged { 800 } else { 600 })
+        ms(if self == Call::Conditional || is_hedged { 800 } else { 600 })
     }
 
     async fn make(self, client: &Client, datacenter: &Name, number: u64) -> Result<()> {
@@ -106,7 +104,7 @@ fn call_without_end(client: Client, datacenter: Name, call: Call) -> (Successes,
             if call.make(&client, &datacenter, env.random_u64() >> 32).await.is_ok() {
                 noted.lock().unwrap().push(env.now());
             }
-            env.sleep(Duration::from_millis(env.random_below(20) as u64)).await;
+            env.sleep(ms(env.random_below(20) as u64)).await;
         }
     });
     (successes, task)
@@ -121,15 +119,15 @@ fn interruption(successes: &[Instant], from: Instant, until: Instant) -> Duratio
 }
 
 fn log_address(cluster: &SimCluster, datacenter: &str) -> SocketAddr {
-    cluster.topology.node(&name(&format!("log-{datacenter}"))).unwrap().bind()
+    cluster.address(format!("log-{datacenter}"))
 }
 
 fn addresses(cluster: &SimCluster, end: End) -> Vec<SocketAddr> {
     let all = ["va", "or", "ie"];
     match end {
-        Datacenter(datacenter) => cluster.addresses(&name(datacenter)),
+        Datacenter(datacenter) => cluster.addresses(datacenter),
         OtherDatacenters => {
-            all.iter().flat_map(|datacenter| cluster.addresses(&name(datacenter))).collect()
+            all.iter().flat_map(|datacenter| cluster.addresses(datacenter)).collect()
         }
         LogNode(datacenter) => vec![log_address(cluster, datacenter)],
         OtherLogNodes => all.iter().map(|datacenter| log_address(cluster, datacenter)).collect(),
@@ -170,7 +168,7 @@ impl Fault {
                 cut(cluster, b, a);
             }
             Killed(datacenter) => {
-                cluster.kill_node(&name(&format!("log-{datacenter}")), Loss::Unsynced).await
+                cluster.kill_node(format!("log-{datacenter}"), Loss::Unsynced).await
             }
             Paused(datacenter) => {
                 cluster.world.net().stall(log_address(cluster, datacenter), lasts)
@@ -179,9 +177,9 @@ impl Fault {
     }
 
     async fn repair(self, cluster: &mut SimCluster) -> Result<()> {
-        cluster.world.net().heal();
+        cluster.heal();
         match self {
-            Killed(datacenter) => cluster.return_datacenter(&name(datacenter)).await,
+            Killed(datacenter) => cluster.return_datacenter(datacenter).await,
             _ => Ok(()),
         }
     }
@@ -191,13 +189,11 @@ impl Fault {
 /// two.
 async fn start(world: SimWorld, loss: f64) -> Result<SimCluster> {
     let is_whole = world.seed().is_multiple_of(2);
-    SimCluster::start(world, loss, |topology| {
-        topology.verdicts.slots_log2 = 12;
-        topology
-            .nodes
-            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
-        let served = topology.nodes.iter_mut().flat_map(|node| &mut node.serves);
-        served.filter(|_| is_whole).for_each(|served| served.range = Range::ALL);
+    SimCluster::start_lossy(world, loss, |topology| {
+        one_replica(topology);
+        if is_whole {
+            unpartitioned(topology);
+        }
     })
     .await
 }
@@ -209,7 +205,7 @@ async fn lead_from_va(cluster: &SimCluster, operator: &RemoteLog) -> Result<()> 
     while operator.info(&name("log-or"), deadline).await?.leader != Some(name("log-va")) {
         let seen = operator.change(&change, None, deadline).await?.plan.at;
         operator.change(&change, Some(Apply { seen, force: false }), deadline).await?;
-        cluster.env().sleep(Duration::from_millis(200)).await;
+        cluster.sleep(ms(200)).await;
     }
     Ok(())
 }
@@ -224,17 +220,17 @@ async fn measure(
 ) -> Result<()> {
     let mut cluster = start(world, 0.0).await?;
     let env = cluster.env();
-    let clients = cluster.clients_everywhere(PATIENCE).await?;
-    let operator = cluster.log(&name("va"))?;
+    let clients = cluster.clients_everywhere().await?;
+    let operator = cluster.log("va")?;
     clients[&name("va")].update("INSERT DATA { <urn:s> <urn:p> 1 }").await?;
     operator.tail(true, env.now() + PATIENCE).await?;
     for (number, fault) in faults.iter().enumerate() {
         if number > 0 {
             // Nodes connect again, and streams return to their datacenters.
-            env.sleep(lasts + Duration::from_secs(2)).await;
+            env.sleep(lasts + seconds(2)).await;
         }
         lead_from_va(&cluster, &operator).await?;
-        env.sleep(Duration::from_secs(1)).await;
+        env.sleep(seconds(1)).await;
         // A client that has been idle needs a version for the id of its first write.
         try_join_all(clients.values().map(Client::new_id)).await?;
         let mut callers = Vec::new();
@@ -247,7 +243,7 @@ async fn measure(
                 ));
             }
         }
-        env.sleep(CALM + Duration::from_millis(env.random_below(100) as u64)).await;
+        env.sleep(CALM + ms(env.random_below(100) as u64)).await;
         let from = env.now();
         fault.begin(&mut cluster, lasts).await;
         env.sleep_until(from + lasts).await;
@@ -264,28 +260,25 @@ async fn measure(
 
 /// Injects the faults one after the other, once for each seed.
 fn calls_resume_quickly(seed: u64, lasts: Duration, faults: Vec<Fault>) {
-    with_large_stack(move || {
-        let mut found = Interruptions::new();
-        for seed in seeds(seed..seed + 1) {
-            SimWorld::run(seed, |world| measure(world, &faults, lasts, &mut found))?;
+    let mut found = Interruptions::new();
+    for seed in seeds(seed..seed + 1) {
+        simulate(seed, async |world| measure(world, &faults, lasts, &mut found).await);
+    }
+    let mut slow = Vec::new();
+    for ((fault, call, datacenter), mut times) in found {
+        times.sort_unstable();
+        let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
+        let line = format!(
+            "{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}"
+        );
+        println!("{line}");
+        let bound = call.median_max(fault, &datacenter);
+        let median_max = if times.len() < SEEDS_MIN { bound * 5 / 4 } else { bound };
+        if median > median_max || worst > WORST {
+            slow.push(line);
         }
-        let mut slow = Vec::new();
-        for ((fault, call, datacenter), mut times) in found {
-            times.sort_unstable();
-            let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
-            let line = format!(
-                "{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}"
-            );
-            println!("{line}");
-            let bound = call.median_max(fault, &datacenter);
-            let median_max = if times.len() < SEEDS_MIN { bound * 5 / 4 } else { bound };
-            if median > median_max || worst > WORST {
-                slow.push(line);
-            }
-        }
-        ensure!(slow.is_empty(), "too slow:\n{}", slow.join("\n"));
-        Ok(())
-    });
+    }
+    assert!(slow.is_empty(), "too slow:\n{}", slow.join("\n"));
 }
 
 #[test]
@@ -330,18 +323,18 @@ fn calls_go_on_when_the_connections_across_a_cut_time_out() {
 /// As if one process had all roles: the client must change to an api node that it has never used.
 #[test]
 fn the_leader_is_killed_together_with_the_api_node() {
-    with_large_stack(|| SimWorld::run(608, all_roles_are_killed));
+    simulate(608, all_roles_are_killed);
 }
 
 async fn all_roles_are_killed(world: SimWorld) -> Result<()> {
     let mut cluster = start(world, 0.0).await?;
     let (env, home) = (cluster.env(), name("va"));
-    let client = cluster.clients_everywhere(PATIENCE).await?[&home].clone();
+    let client = cluster.clients_everywhere().await?[&home].clone();
     let operator = cluster.log(&home)?;
     operator.tail(true, env.now() + PATIENCE).await?;
     lead_from_va(&cluster, &operator).await?;
     let (successes, _task) = call_without_end(client, home.clone(), Call::Write);
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
     let from = env.now();
     cluster.lose_datacenter(&home, Loss::Unsynced).await;
     env.sleep(WORST).await;
@@ -353,25 +346,27 @@ async fn all_roles_are_killed(world: SimWorld) -> Result<()> {
 /// Packet loss and short pauses are no reason to change the log node or the leader.
 #[test]
 fn a_healthy_cluster_appends_nothing_twice_and_keeps_its_leader() {
-    with_large_stack(|| seeds(606..607).try_for_each(|seed| SimWorld::run(seed, stays_calm)));
+    for seed in seeds(606..607) {
+        simulate(seed, stays_calm);
+    }
 }
 
 async fn stays_calm(world: SimWorld) -> Result<()> {
     let mut cluster = start(world, 0.02).await?;
     let env = cluster.env();
     // These clients know one api node each, so they send nothing twice themselves.
-    let clients = cluster.clients(PATIENCE).await?;
-    let operator = cluster.log(&name("va"))?;
+    let clients = cluster.clients().await?;
+    let operator = cluster.log("va")?;
     operator.tail(true, env.now() + PATIENCE).await?;
     lead_from_va(&cluster, &operator).await?;
-    env.sleep(Duration::from_secs(3)).await;
+    env.sleep(seconds(3)).await;
     let before = operator.info(&name("log-va"), env.now() + PATIENCE).await?;
     let write =
         |(datacenter, client): (Name, Client)| call_without_end(client, datacenter, Call::Write);
     let callers: Vec<_> = clients.into_iter().map(write).collect();
     for follower in ["or", "ie"].repeat(3) {
-        env.sleep(Duration::from_secs(1)).await;
-        cluster.world.net().stall(log_address(&cluster, follower), Duration::from_millis(140));
+        env.sleep(seconds(1)).await;
+        cluster.world.net().stall(log_address(&cluster, follower), ms(140));
     }
     drop(callers);
     let after = operator.info(&name("log-va"), env.now() + PATIENCE).await?;

@@ -1,39 +1,32 @@
 //! Copies, backups and erasures of a cluster whose databases use the same IRIs, and have histories
 //! of different lengths.
 
-use crate::erase::nodes_having;
 use anyhow::{Context, Result, ensure};
-use beam_backup::Source;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Credentials, Keys};
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::continuous::drill::{Scratch, drill};
+use beam_backup::continuous::drill::Scratch;
 use beam_backup::continuous::extract::extract;
 use beam_backup::continuous::standby::Limit;
-use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_backup::directory::database::{Taken, back_up_database, check};
+use beam_backup::directory::database::check;
 use beam_client::{Client, Position};
-use beam_control::erase::erase_database;
-use beam_control::verify::verify;
 use beam_disk::Disk;
 use beam_disk::sim::Loss;
-use beam_remote::view::RemoteViews;
-use beam_server::local::checks;
 use beam_server::node::{BackupUse, FromBackup};
 use beam_store::StoreOptions;
-use beam_testbed::{eventually, name, partition};
 use beam_tests::backups::bucket;
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_tests::layouts::{one_datacenter, three_partitions};
+use beam_tests::{
+    PATIENCE, SimCluster, before, eventually, ms, name, partition, refused_with, seconds, simulate,
+};
+use beam_wire::env::Size;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::env::{Env, Size};
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Code, LogIndex, Role, Term, TermId, Version};
+use beam_wire::{Code, LogIndex, Term, TermId, Version};
 use futures::TryStreamExt;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
 
-const PATIENCE: Duration = seconds(90);
 /// The facts of each write.
 const FACTS: usize = 6;
 /// With these, more databases exist than a copy takes at once.
@@ -41,19 +34,8 @@ const SMALL: [&str; 5] = ["a", "b", "c", "d", "e"];
 
 /// One datacenter, with two replicas of each of two partitions.
 fn two_partitions(topology: &mut Topology) {
-    topology.nodes.retain(|node| node.datacenter == name("va"));
-    topology.datacenters.truncate(1);
-    topology.links.clear();
-    topology.verdicts.slots_log2 = 12;
+    one_datacenter(topology);
     topology.view.checkpoint = Some(20);
-}
-
-fn three_partitions(topology: &mut Topology) {
-    for (view, number) in
-        topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).zip([1, 2, 3, 3])
-    {
-        view.serves = partition(number, 3);
-    }
 }
 
 /// The objects of a database after one of its writes. They are too long to lie in an id.
@@ -65,33 +47,34 @@ fn mark(database: &str, write: usize) -> String {
     format!("7qZ~ of {database} in write {write}")
 }
 
-struct Site {
+/// A cluster with several databases, which have the same IRIs.
+struct ManyDatabases {
     cluster: SimCluster,
     admin: Client,
     /// The last version before the second writes.
     past: LogIndex,
 }
 
-impl Site {
+impl ManyDatabases {
     /// `default`, `shop` and `blog` are written twice. Then `blog` is dropped, and `default` is
     /// erased, which truncates the log.
-    async fn start(world: SimWorld) -> Result<Site> {
-        let mut cluster = SimCluster::start(world, 0.0, two_partitions).await?;
-        let mut site = Site { admin: connect(&mut cluster).await?, cluster, past: LogIndex(0) };
+    async fn start(world: SimWorld) -> Result<ManyDatabases> {
+        let mut cluster = SimCluster::start_with(world, two_partitions).await?;
+        let mut story = ManyDatabases { admin: cluster.admin().await?, cluster, past: LogIndex(0) };
         for database in ["shop", "blog", "empty"].into_iter().chain(SMALL) {
-            site.admin.create_database(database).await?;
+            story.admin.create_database(database).await?;
         }
         for database in ["default", "shop", "blog"].into_iter().chain(SMALL) {
-            site.past = site.write(database, 1).await?.index;
+            story.past = story.write(database, 1).await?.index;
         }
         // Views write files meanwhile.
-        site.cluster.env().sleep(seconds(5)).await;
+        story.cluster.sleep(seconds(5)).await;
         for database in ["default", "shop", "blog"] {
-            site.write(database, 2).await?;
+            story.write(database, 2).await?;
         }
-        site.admin.drop_database("blog").await?;
-        site.erase("default").await?;
-        Ok(site)
+        story.admin.drop_database("blog").await?;
+        story.erase("default").await?;
+        Ok(story)
     }
 
     /// Replaces all facts of a database.
@@ -106,10 +89,7 @@ impl Site {
     }
 
     async fn erase(&mut self, database: &str) -> Result<()> {
-        let (env, source) = (self.cluster.env(), self.cluster.backup_source(&name("va"))?);
-        erase_database(&env, &source.log, &source.views, &database.parse()?, env.now() + PATIENCE)
-            .await?;
-        Ok(())
+        self.cluster.operator().await?.erase_database(database).await.map(drop)
     }
 
     async fn has(&self, database: &str, write: usize, position: Position) -> Result<()> {
@@ -137,11 +117,7 @@ impl Site {
             .database(database)
             .query_all("SELECT ?o { ?s ?p ?o }", self.past().await?)
             .await;
-        ensure!(
-            read.as_ref().is_err_and(|error| error.code() == Some(Code::TooOld)),
-            "{database}: {read:?}"
-        );
-        Ok(())
+        refused_with(read, Code::TooOld).with_context(|| database.to_owned()).map(drop)
     }
 
     /// Checks each database now and in the past, after a write of `shop`, and that all views agree.
@@ -160,13 +136,8 @@ impl Site {
         }
         self.has_no_past("default").await?;
 
-        let (env, source) = (self.cluster.env(), self.cluster.backup_source(&name("va"))?);
-        let report = verify(&env, &source.views, true, env.now() + PATIENCE).await;
-        let facts = (FACTS * (SMALL.len() + 2)) as u64;
-        ensure!(
-            report.all_agree() && report.compared.len() == 4 && report.facts == Some(facts),
-            "{report:?}"
-        );
+        let report = self.cluster.operator().await?.ensure_views_agree(4).await?;
+        ensure!(report.facts == Some((FACTS * (SMALL.len() + 2)) as u64), "{report:?}");
         Ok(())
     }
 
@@ -174,8 +145,8 @@ impl Site {
     async fn start_from(&mut self, bucket: Bucket, usage: BackupUse) -> Result<()> {
         self.cluster.lose_everything(three_partitions).await?;
         self.cluster.backup = Some(FromBackup { bucket, usage });
-        self.cluster.return_datacenter(&name("va")).await?;
-        self.admin = connect(&mut self.cluster).await?;
+        self.cluster.return_datacenter("va").await?;
+        self.admin = self.cluster.admin().await?;
         Ok(())
     }
 
@@ -219,13 +190,6 @@ impl Site {
     }
 }
 
-async fn back_up(env: &Env, of: &Source<RemoteViews>, directory: &Path) -> Result<Taken> {
-    let (cluster, me) = (of.cluster.clone(), of.me.clone());
-    let source =
-        Source { cluster, me, log: of.log.clone(), views: of.views.clone(), idle: of.idle };
-    Ok(Box::pin(back_up_database(env, source, directory, |_| {})).await?)
-}
-
 fn bucket_in(directory: &Path) -> Result<Bucket> {
     Ok(Bucket::open(
         directory.to_str().context("a path")?,
@@ -234,180 +198,147 @@ fn bucket_in(directory: &Path) -> Result<Bucket> {
     )?)
 }
 
-async fn connect(cluster: &mut SimCluster) -> Result<Client> {
-    let client =
-        cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
-    checks::until_serving(&cluster.env(), &[(name("va"), client.clone())].into(), PATIENCE).await?;
-    Ok(client)
-}
-
 #[test]
 fn an_interrupted_directory_backup_restores_all_databases_into_other_partitions() {
-    with_large_stack(|| {
-        SimWorld::run(1, |world| async move {
-            let mut site = Site::start(world).await?;
-            let (env, directory) = (site.cluster.env(), tempfile::tempdir()?);
-            let of = site.cluster.backup_source(&name("va"))?;
-            let back_up = |within| env.timeout(within, back_up(&env, &of, directory.path()));
-            let mut within = ms(1);
-            while back_up(within).await.ok().transpose()?.is_none() {
-                within = within * 3 / 2;
-            }
-            let (base, whole, log) = check(directory.path())?;
-            ensure!(base.format == 3 && base.catalog.all().count() == 9, "{base:?}");
+    simulate(1, async |world| {
+        let mut story = ManyDatabases::start(world).await?;
+        let (env, directory) = (story.cluster.env(), tempfile::tempdir()?);
+        let operator = story.cluster.operator().await?;
+        let back_up = |within| env.timeout(within, operator.back_up(directory.path()));
+        let mut within = ms(1);
+        while back_up(within).await.ok().transpose()?.is_none() {
+            within = within * 3 / 2;
+        }
+        let (base, whole, log) = check(directory.path())?;
+        ensure!(base.format == 3 && base.catalog.all().count() == 9, "{base:?}");
 
-            site.write("shop", 3).await?;
-            back_up(PATIENCE).await??;
-            let format = check(directory.path())?.2.format;
-            ensure!(
-                format == 2,
-                "earlier releases would restore a log of format {format}; it had {}",
-                log.format
-            );
+        story.write("shop", 3).await?;
+        back_up(PATIENCE).await??;
+        let format = check(directory.path())?.2.format;
+        ensure!(
+            format == 2,
+            "earlier releases would restore a log of format {format}; it had {}",
+            log.format
+        );
 
-            let bucket = bucket_in(directory.path())?;
-            site.check_extracts(&bucket, whole.at).await?;
-            site.start_from(bucket, BackupUse::Restore(Goal::Latest)).await?;
-            site.check(3).await
-        })
+        let bucket = bucket_in(directory.path())?;
+        story.check_extracts(&bucket, whole.at).await?;
+        story.start_from(bucket, BackupUse::Restore(Goal::Latest)).await?;
+        story.check(3).await
     });
 }
 
 #[test]
 fn all_databases_are_saved_from_views_that_have_lost_their_log() {
-    with_large_stack(|| {
-        SimWorld::run(5, |world| async move {
-            let mut site = Site::start(world).await?;
-            let (env, directory) = (site.cluster.env(), tempfile::tempdir()?);
-            let source = site.cluster.backup_source(&name("va"))?;
-            site.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
-            ensure!(back_up(&env, &source, directory.path()).await?.base.without_log);
+    simulate(5, async |world| {
+        let mut story = ManyDatabases::start(world).await?;
+        let directory = tempfile::tempdir()?;
+        let operator = story.cluster.operator().await?;
+        story.cluster.kill_node("log-va", Loss::Unsynced).await;
+        ensure!(operator.back_up(directory.path()).await?.base.without_log);
 
-            site.start_from(bucket_in(directory.path())?, BackupUse::Restore(Goal::Latest)).await?;
-            site.write("shop", 3).await?;
-            site.check(3).await
-        })
+        story.start_from(bucket_in(directory.path())?, BackupUse::Restore(Goal::Latest)).await?;
+        story.write("shop", 3).await?;
+        story.check(3).await
     });
 }
 
 #[test]
 fn a_continuous_backup_drills_extracts_feeds_and_restores_all_databases() {
-    with_large_stack(|| {
-        SimWorld::run(2, |world| async move {
-            let mut site = Site::start(world).await?;
-            let env = site.cluster.env();
-            let (store, source) = (Memory::new(&env), site.cluster.backup_source(&name("va"))?);
-            let (bucket, options) = (|| bucket(&store), WriterOptions::default());
-            Box::pin(update(&env, &source, &bucket(), &options)).await?;
+    simulate(2, async |world| {
+        let mut story = ManyDatabases::start(world).await?;
+        let env = story.cluster.env();
+        let (store, source) = (Memory::new(&env), story.cluster.backup_source("va")?);
+        let bucket = || bucket(&store);
+        story.cluster.update_backup(&source, &store).await?;
 
-            // Neither this database nor the write of `shop` is in the base.
-            site.admin.create_database("later").await?;
-            site.write("later", 1).await?;
-            let before_third = site.admin.drop_database("later").await?;
-            site.write("shop", 3).await?;
-            Box::pin(update(&env, &source, &bucket(), &options)).await?;
+        // Neither this database nor the write of `shop` is in the base.
+        story.admin.create_database("later").await?;
+        story.write("later", 1).await?;
+        let before_third = story.admin.drop_database("later").await?;
+        story.write("shop", 3).await?;
+        story.cluster.update_backup(&source, &store).await?;
 
-            let drilled =
-                Box::pin(drill(&env, &source, &bucket(), &site.cluster.scratch())).await?;
-            ensure!(drilled.base < before_third && drilled.partitions.len() == 2, "{drilled:?}");
-            site.check_extracts(&bucket(), before_third).await?;
+        let drilled = story.cluster.drill(&source, &store).await?;
+        ensure!(drilled.base < before_third && drilled.partitions.len() == 2, "{drilled:?}");
+        story.check_extracts(&bucket(), before_third).await?;
 
-            site.start_from(bucket(), BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
-            let read = async || Ok(site.has("shop", 3, Position::Latest).await);
-            eventually("the standby has the last write")
-                .within(PATIENCE)
-                .sees(read, Result::is_ok)
-                .await??;
-            site.start_from(bucket(), BackupUse::Restore(Goal::Latest)).await?;
-            site.check(3).await?;
-            site.has(
-                "later",
-                1,
-                Position::Exact(Version {
-                    index: LogIndex(before_third.index.0 - 1),
-                    ..before_third
-                }),
-            )
-            .await
-        })
+        story.start_from(bucket(), BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+        let read = async || Ok(story.has("shop", 3, Position::Latest).await);
+        eventually("the standby has the last write")
+            .within(PATIENCE)
+            .sees(read, Result::is_ok)
+            .await??;
+        story.start_from(bucket(), BackupUse::Restore(Goal::Latest)).await?;
+        story.check(3).await?;
+        story.has("later", 1, Position::Exact(before(before_third))).await
     });
 }
 
 #[test]
 fn a_view_that_is_killed_while_it_copies_rows_gets_all_databases() {
-    with_large_stack(|| {
-        SimWorld::run(3, |world| async move {
-            // Views refuse to cut, and a copy saves its progress after a few rows.
-            let sizes = world.sizes().with(Size::CutRows, 1).with(Size::CopyWriteRecords, 8);
-            let mut site = Site::start(world.with_sizes(sizes)).await?;
-            let (cluster, view) = (&mut site.cluster, name("view-va-1a"));
-            let env = cluster.env();
-            cluster.kill_node(&view, Loss::Unsynced).await;
-            cluster.wipe_view(&view)?;
-            let topology = std::sync::Arc::make_mut(&mut cluster.topology);
-            topology.nodes.iter_mut().find(|node| node.name == view).context("the view")?.serves =
-                partition(1, 1);
+    simulate(3, async |world| {
+        // Views refuse to cut, and a copy saves its progress after a few rows.
+        let sizes = world.sizes().with(Size::CutRows, 1).with(Size::CopyWriteRecords, 8);
+        let mut story = ManyDatabases::start(world.with_sizes(sizes)).await?;
+        let (cluster, view) = (&mut story.cluster, name("view-va-1a"));
+        let env = cluster.env();
+        cluster.kill_node(&view, Loss::Unsynced).await;
+        cluster.wipe_view(&view)?;
+        cluster.set_serves(&view, partition(1, 1));
 
-            // Each database gets a segment of its own when the progress is saved.
-            let segments = |cluster: &SimCluster| {
-                let files = cluster
-                    .segment_disks(&view)
-                    .iter()
-                    .map(Disk::list)
-                    .collect::<Result<Vec<_>, _>>()?;
-                anyhow::Ok(files.iter().flatten().filter(|file| file.ends_with(".segment")).count())
-            };
-            cluster.start_node(&view).await?;
-            let give_up = env.now() + seconds(10);
-            while segments(cluster)? < 3 && env.now() < give_up {
-                env.sleep(ms(1)).await;
-            }
-            cluster.kill_node(&view, Loss::Unsynced).await;
-            let saved = segments(cluster)?;
-            ensure!((1..SMALL.len() + 3).contains(&saved), "the kill has left {saved} segments");
+        // Each database gets a segment of its own when the progress is saved.
+        let segments = |cluster: &SimCluster| {
+            let files = cluster
+                .segment_disks(&view)
+                .iter()
+                .map(Disk::list)
+                .collect::<Result<Vec<_>, _>>()?;
+            anyhow::Ok(files.iter().flatten().filter(|file| file.ends_with(".segment")).count())
+        };
+        cluster.start_node(&view).await?;
+        let give_up = env.now() + seconds(10);
+        while segments(cluster)? < 3 && env.now() < give_up {
+            env.sleep(ms(1)).await;
+        }
+        cluster.kill_node(&view, Loss::Unsynced).await;
+        let saved = segments(cluster)?;
+        ensure!((1..SMALL.len() + 3).contains(&saved), "the kill has left {saved} segments");
 
-            cluster.start_node(&view).await?;
-            site.admin = connect(cluster).await?;
-            site.check(2).await?;
+        cluster.start_node(&view).await?;
+        story.admin = cluster.admin().await?;
+        story.check(2).await?;
 
-            // Only the copy answers now.
-            for other in ["view-va-1b", "view-va-2a", "view-va-2b"] {
-                site.cluster.kill_node(&name(other), Loss::Unsynced).await;
-            }
-            site.has("blog", 1, site.past().await?).await?;
-            site.has_no_past("default").await
-        })
+        // Only the copy answers now.
+        story.cluster.kill_nodes(&["view-va-1b", "view-va-2a", "view-va-2b"], Loss::Unsynced).await;
+        story.has("blog", 1, story.past().await?).await?;
+        story.has_no_past("default").await
     });
 }
 
 #[test]
 fn erasing_a_name_leaves_no_deleted_term_of_its_databases_and_keeps_the_other_histories() {
-    with_large_stack(|| {
-        SimWorld::run(4, |world| async move {
-            let mut site = Site::start(world).await?;
-            site.admin.create_database("blog").await?;
-            for write in [3, 4] {
-                site.write("blog", write).await?;
-                site.cluster.env().sleep(seconds(5)).await;
-            }
-            let is_on_disk = |site: &Site, database, write| {
-                anyhow::Ok(!nodes_having(&site.cluster, &mark(database, write))?.is_empty())
-            };
-            ensure!(
-                !is_on_disk(&site, "default", 1)?,
-                "erasing `default` has left its deleted terms"
-            );
-            ensure!(is_on_disk(&site, "blog", 1)? && is_on_disk(&site, "blog", 3)?);
+    simulate(4, async |world| {
+        let mut story = ManyDatabases::start(world).await?;
+        story.admin.create_database("blog").await?;
+        for write in [3, 4] {
+            story.write("blog", write).await?;
+            story.cluster.sleep(seconds(5)).await;
+        }
+        let is_on_disk = |story: &ManyDatabases, database, write| {
+            anyhow::Ok(!story.cluster.nodes_having(&mark(database, write))?.is_empty())
+        };
+        ensure!(!is_on_disk(&story, "default", 1)?, "erasing `default` has left its deleted terms");
+        ensure!(is_on_disk(&story, "blog", 1)? && is_on_disk(&story, "blog", 3)?);
 
-            let error = site.erase("Blog").await.err().context("an unknown database was erased")?;
-            ensure!(error.to_string().contains("there is no database `Blog`"), "{error}");
-            site.erase("blog").await?;
-            for write in 1..=3 {
-                ensure!(!is_on_disk(&site, "blog", write)?, "write {write} is still on a disk");
-            }
-            site.has("blog", 4, Position::Latest).await?;
-            site.has_no_past("blog").await?;
-            site.has("shop", 1, site.past().await?).await
-        })
+        let error = story.erase("Blog").await.err().context("an unknown database was erased")?;
+        ensure!(error.to_string().contains("there is no database `Blog`"), "{error}");
+        story.erase("blog").await?;
+        for write in 1..=3 {
+            ensure!(!is_on_disk(&story, "blog", write)?, "write {write} is still on a disk");
+        }
+        story.has("blog", 4, Position::Latest).await?;
+        story.has_no_past("blog").await?;
+        story.has("shop", 1, story.past().await?).await
     });
 }

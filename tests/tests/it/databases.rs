@@ -1,27 +1,20 @@
 //! Several databases in one cluster keep apart, although they have the same IRIs, and although api
 //! nodes cache their names.
 
-use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
 use beam_client::{
     Analyzer, Client, ClientError, CopyOptions, Inference, OnConflict, Revert, Subset,
 };
-use beam_control::erase::erase_database;
-use beam_remote::view::RemoteViews;
-use beam_testbed::{eventually, name};
-use beam_tests::{SimCluster, discover, with_large_stack};
+use beam_tests::layouts::partition_into;
+use beam_tests::{
+    ClientExt, PATIENCE, SimCluster, assert_refused, before, eventually, simulate, urn,
+};
 use beam_wire::command::{Builder, Bulk, Command, PartBuilder};
 use beam_wire::database::Grant;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange, InDatabase};
 use beam_wire::message::request::TransactRequest;
-use beam_wire::quic::{Lane, Peer};
-use beam_wire::{ClientRole, Code, LogIndex, Position, Role, Term, Version};
+use beam_wire::{ClientRole, Code, Position, Term, Version};
 use std::cell::Cell;
-use std::fmt::Debug;
-use std::time::Duration;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A validation holds about 2,000 facts in each MiB.
 const MEMORY_MIB: u32 = 2;
@@ -34,38 +27,18 @@ const SHAPES: &str = "INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLSh
                       ] } }";
 
 /// Runs a story with an admin of all databases at each of two api nodes.
-fn run(
-    partitions: u32,
-    story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static,
-) {
-    with_large_stack(move || {
-        SimWorld::run(79, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| {
-                partition_into(topology, partitions);
-                topology.query.memory_mib = Some(MEMORY_MIB);
-                topology
-                    .nodes
-                    .retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
-            })
-            .await?;
-            let here = client_in(&mut cluster, "va", ClientRole::Admin).await?;
-            let there = client_in(&mut cluster, "or", ClientRole::Admin).await?;
-            here.query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
-            story(cluster, [here, there]).await
+fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()>) {
+    simulate(79, async |world| {
+        let mut cluster = SimCluster::start_with(world, |topology| {
+            partition_into(topology, partitions, &["va"]);
+            topology.view.checkpoint = Some(40);
+            topology.query.memory_mib = Some(MEMORY_MIB);
         })
+        .await?;
+        let here = cluster.admin().await?.within(PATIENCE);
+        let there = cluster.client_in("or", ClientRole::Admin).await?.within(PATIENCE);
+        story(cluster, [here, there]).await
     });
-}
-
-async fn client_in(cluster: &mut SimCluster, datacenter: &str, role: ClientRole) -> Result<Client> {
-    cluster.client_within(&name(datacenter), &[name(datacenter)], role, PATIENCE).await
-}
-
-/// A connection to an api node, for requests that the SDK does not make.
-async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
-    let (peers, directory, _) = cluster.nodes(&name("va"))?;
-    let target =
-        discover(&directory, Role::Api, |address| address.datacenter == name("va")).await?;
-    Ok(peers.peer(&target, Lane::Calls).await?)
 }
 
 async fn update(client: &Client, sparql: &str) -> Result<Version, ClientError> {
@@ -90,28 +63,12 @@ async fn values(client: &Client, pattern: &str) -> Result<String, ClientError> {
     values_at(client, pattern, Position::Latest).await
 }
 
-fn iri(name: &str) -> Term {
-    Term::Iri(format!("urn:{name}"))
-}
-
 fn says(text: &str) -> [Term; 3] {
-    [iri("a"), iri("says"), Term::string(text)]
+    [urn("a"), urn("says"), Term::string(text)]
 }
 
 async fn write_blindly(client: &Client, text: &str) -> Result<Version, ClientError> {
-    let mut facts = Builder::new();
-    facts.insert(says(text), None)?;
-    client.write(facts).await
-}
-
-fn before(version: Version) -> Version {
-    Version { index: LogIndex(version.index.0 - 1), ..version }
-}
-
-#[track_caller]
-fn fails<T: Debug>(outcome: Result<T, ClientError>, code: Code, says: &str) {
-    let error = outcome.expect_err(says);
-    assert!(error.code() == Some(code) && error.to_string().contains(says), "{error:?}");
+    client.insert(says(text)).await
 }
 
 #[test]
@@ -219,11 +176,8 @@ async fn keep_apart(mut cluster: SimCluster, [admin, far]: [Client; 2]) -> Resul
     assert_eq!((reverted.inserted, reverted.deleted), (0, 2));
     assert_eq!(values(default, "?s ?p ?o").await?, "loaded");
 
-    let (peers, directory, log) = cluster.nodes(&name("va"))?;
-    let (env, views) =
-        (cluster.env(), RemoteViews::start(&cluster.env(), peers, directory, name("va")));
-    erase_database(&env, &log, &views, &"blog".parse()?, env.now() + PATIENCE).await?;
-    fails(
+    cluster.operator().await?.erase_database("blog").await?;
+    assert_refused(
         values_at(blog, "?s ?p ?o", Position::Exact(later)).await,
         Code::TooOld,
         "no longer kept",
@@ -251,7 +205,7 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
         let (shop, stale) = (admin.database("shop"), far.database("shop"));
         let writer = {
             cluster.grant = Some(Grant::All);
-            client_in(&mut cluster, "ie", ClientRole::Writer).await?.database("shop")
+            cluster.client_in("ie", ClientRole::Writer).await?.database("shop")
         };
         // The second blind write of a node is acknowledged without a verdict.
         let fill = async || {
@@ -280,7 +234,7 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
                 3 => stale.update_as(id, "DELETE WHERE { ?s ?p ?o }").await.map(drop),
                 _ => stale.history(None, dropped, &Subset::default(), 1).await.map(drop),
             };
-            fails(outcome, Code::NoDatabase, gone);
+            assert_refused(outcome, Code::NoDatabase, gone);
         }
 
         for request in 0..3 {
@@ -310,12 +264,12 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
         let dropped = admin.drop_database("shop").await?;
         let created = admin.create_database("shop").await?;
         write_blindly(&shop, "new").await?;
-        fails(
+        assert_refused(
             feed.next().await,
             Code::NoDatabase,
             &format!("`shop` was dropped at version {dropped}"),
         );
-        fails(stale.watch(filled).next().await, Code::NoDatabase, "was dropped");
+        assert_refused(stale.watch(filled).next().await, Code::NoDatabase, "was dropped");
         assert_eq!(values_at(&stale, "?s ?p ?o", Position::Exact(filled)).await?, "old");
 
         let too_early =
@@ -324,13 +278,13 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
         let recent =
             async || Ok(writer.database("default").version_of(Position::Recent).await?.version);
         eventually("the writer's node knows the new version").sees(recent, has_heard).await?;
-        fails(
+        assert_refused(
             values_at(&writer, "?s ?p ?o", Position::Exact(filled)).await,
             Code::NoDatabase,
             &too_early,
         );
-        fails(writer.watch(filled).next().await, Code::NoDatabase, &too_early);
-        fails(
+        assert_refused(writer.watch(filled).next().await, Code::NoDatabase, &too_early);
+        assert_refused(
             shop.difference(filled, created, &Subset::default()).await.map(drop),
             Code::NoDatabase,
             &too_early,
@@ -359,7 +313,7 @@ fn a_copy_without_shapes_may_be_larger_than_a_validation() {
 #[test]
 fn callers_reach_only_what_they_may() {
     run(1, async |mut cluster, [admin, _]| {
-        let api = api_node(&mut cluster).await?;
+        let api = cluster.operator().await?.peer("api-va").await?;
         let deadline = cluster.env().now() + PATIENCE;
 
         // A request that is sent again gets the same answer, and appends nothing.
@@ -377,15 +331,19 @@ fn callers_reach_only_what_they_may() {
         for name in ["shop", "blog"] {
             admin.create_database(name).await?;
         }
-        fails(admin.create_database("shop").await, Code::DatabaseExists, "`shop` exists already");
-        fails(
+        assert_refused(
+            admin.create_database("shop").await,
+            Code::DatabaseExists,
+            "`shop` exists already",
+        );
+        assert_refused(
             admin.create_database("default").await,
             Code::DatabaseExists,
             "`default` exists already",
         );
-        fails(admin.drop_database("default").await, Code::Invalid, "cannot be dropped");
-        fails(admin.drop_database("gone").await, Code::NoDatabase, "no database `gone`");
-        fails(
+        assert_refused(admin.drop_database("default").await, Code::Invalid, "cannot be dropped");
+        assert_refused(admin.drop_database("gone").await, Code::NoDatabase, "no database `gone`");
+        assert_refused(
             write_blindly(&admin.database("typo"), "lost").await,
             Code::NoDatabase,
             "no database `typo`",
@@ -409,25 +367,29 @@ fn callers_reach_only_what_they_may() {
             )
         };
         let mut part = PartBuilder::new();
-        part.add_terms(true, &[iri("a"), iri("age"), Term::string("secret")], None)?;
+        part.add_terms(true, &[urn("a"), urn("age"), Term::string("secret")], None)?;
         let part = send("blog", Command::Part(part.build(id))).await??.version.index;
         let transact = Builder::new().build(at.epoch, id, at.index, vec![]);
         let commit = Command::Bulk(Bulk { transact, clears: vec![], parts: vec![vec![part]] });
         let error = send("shop", commit).await?.err().context("the commit is refused")?;
         ensure!(error.message.contains("one of its parts is not in the log"), "{error}");
 
-        let reader = client_in(&mut cluster, "va", ClientRole::Reader).await?;
+        let reader = cluster.client_in("va", ClientRole::Reader).await?;
         cluster.grant = Some(Grant::Only(["shop".parse()?].into()));
-        let owner = client_in(&mut cluster, "va", ClientRole::Admin).await?;
+        let owner = cluster.client_in("va", ClientRole::Admin).await?;
         for (client, own, forbidden) in [(&reader, "default", "shop"), (&owner, "shop", "default")]
         {
             let listed = client.database_list(Position::Latest).await?.databases;
             assert_eq!(Vec::from_iter(listed.iter().map(|database| database.name.as_str())), [own]);
             let outcome = client.database(forbidden).query_all("ASK {}", Position::Recent).await;
-            fails(outcome, Code::NoDatabase, &format!("there is no database `{forbidden}`"));
+            assert_refused(
+                outcome,
+                Code::NoDatabase,
+                &format!("there is no database `{forbidden}`"),
+            );
         }
         owner.database("shop").set_union_default_graph(true).await?;
-        fails(owner.drop_database("shop").await, Code::Denied, "permission denied");
+        assert_refused(owner.drop_database("shop").await, Code::Denied, "permission denied");
 
         let facts = async |client: &Client| {
             anyhow::Ok(

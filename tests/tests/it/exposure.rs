@@ -3,38 +3,34 @@
 use anyhow::{Result, ensure};
 use beam_client::{ClientError, Position, QueryResult};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::one_replica;
+use beam_tests::{SimCluster, ms, seconds, simulate};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Name, Role};
+use beam_wire::{ClientRole, Role};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(300);
+const PATIENCE: Duration = seconds(300);
 
 #[test]
 fn a_query_survives_the_loss_of_its_datacenter() {
-    with_large_stack(|| {
-        SimWorld::run(1, |world| async {
-            ensure!(lose_nodes_under_a_query(world, true).await??.rows.len() == 10);
-            Ok(())
-        })
+    simulate(1, async |world| {
+        ensure!(lose_nodes_under_a_query(world, true).await??.rows.len() == 10);
+        Ok(())
     });
 }
 
 /// The log node of the datacenter is still there, so this looks like the work of the query.
 #[test]
 fn a_query_fails_once_if_only_its_own_nodes_are_lost() {
-    with_large_stack(|| {
-        SimWorld::run(2, |world| async {
-            let error = lose_nodes_under_a_query(world, false)
-                .await?
-                .expect_err("it goes to no third node");
-            ensure!(
-                error.to_string().contains("not sent to another node") && !error.is_retryable(),
-                "{error}"
-            );
-            Ok(())
-        })
+    simulate(2, async |world| {
+        let error =
+            lose_nodes_under_a_query(world, false).await?.expect_err("it goes to no third node");
+        ensure!(
+            error.to_string().contains("not sent to another node") && !error.is_retryable(),
+            "{error}"
+        );
+        Ok(())
     });
 }
 
@@ -44,36 +40,27 @@ async fn lose_nodes_under_a_query(
     with_log_node: bool,
 ) -> Result<Result<QueryResult, ClientError>> {
     let change = |topology: &mut Topology| {
-        (topology.verdicts.slots_log2, topology.query.hedge) = (12, Some(false));
-        topology
-            .nodes
-            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        one_replica(topology);
+        topology.query.hedge = Some(false);
     };
-    let mut cluster = SimCluster::start(world, 0.0, change).await?;
+    let mut cluster = SimCluster::start_with(world, change).await?;
     let (env, topology) = (cluster.env(), cluster.topology.clone());
     let home = &topology.datacenters[0];
-    cluster.clients(PATIENCE).await?;
+    cluster.clients().await?;
     let client =
         cluster.client_within(home, &topology.datacenters, ClientRole::Writer, PATIENCE).await?;
     let facts: String = (0..20).map(|i| format!("<urn:{i}> <urn:is> {i} . ")).collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
     // The api node fetches its statistics now.
     client.query_all("SELECT ?s { ?s <urn:is> ?n FILTER(?n < 5) }", Position::Recent).await?;
 
     // The first partition is slow, so the query still runs there when the second one has been
     // claimed.
-    let address = |name| {
-        Name::new(name).map(|name| topology.node(&name).expect("it is in the topology").bind())
-    };
-    cluster.world.net().set_link(
-        address("api-va")?,
-        address("view-va-1a")?,
-        Link::of(Duration::from_millis(100)),
-    );
+    cluster.set_link("api-va", "view-va-1a", Link::of(ms(100)));
     let query = "SELECT ?s { ?s <urn:is> ?n FILTER(?n < 10) }";
     let losing = async {
-        env.sleep(Duration::from_millis(100)).await;
+        env.sleep(ms(100)).await;
         for node in
             topology.nodes_in(home).filter(|node| with_log_node || !node.has_role(Role::Log))
         {

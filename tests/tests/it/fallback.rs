@@ -4,30 +4,29 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, discover, ms, seconds, with_large_stack};
+use beam_tests::layouts::views_in_va_and_or;
+use beam_tests::{SimCluster, amount, ms, name, seconds, seeds, simulate};
 use beam_wire::env::Env;
-use beam_wire::env::sim::{Link, SimWorld, seeds};
+use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::view::{ViewLoad, ViewLookup};
-use beam_wire::quic::{CallOptions, Lane};
-use beam_wire::{ClientRole, LogIndex, Name, Range, Role, Space};
+use beam_wire::quic::CallOptions;
+use beam_wire::{ClientRole, LogIndex, Range, Space};
 use futures::future::try_join_all;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Subjects, spread over both partitions.
 const SUBJECTS: u64 = 50;
 /// Calls that wait for an unreachable log: more than an api node runs at once.
 const STUCK: usize = 48;
 /// Pause between two queries.
-const PAUSE: Duration = Duration::from_millis(5);
+const PAUSE: Duration = ms(5);
 
 async fn start(world: SimWorld) -> Result<(SimCluster, Client, Version)> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
-    let clients = cluster.clients(PATIENCE).await?;
-    let client = clients[&cluster.topology.datacenters[0]].clone();
+    let mut cluster = SimCluster::start_with(world, views_in_va_and_or).await?;
+    let client = cluster.writer().await?;
     let facts: String = (0..SUBJECTS).map(|i| format!("<urn:s:{i}> <urn:p> {i} .")).collect();
     let version = client.update(&format!("INSERT DATA {{ {facts} }}")).await?.version;
     // Waits until the local views have applied it.
@@ -70,7 +69,7 @@ async fn ask_each(env: &Env, client: &Client, time: Duration) -> Result<Vec<Dura
 /// views are back.
 #[test]
 fn queries_fail_over_to_another_datacenter_and_back() {
-    with_large_stack(|| SimWorld::run(11, views_are_gone));
+    simulate(11, views_are_gone);
 }
 
 async fn views_are_gone(world: SimWorld) -> Result<()> {
@@ -78,7 +77,7 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
     let env = cluster.env();
     let healthy = ask(&env, &client, seconds(3)).await?;
     ensure!(healthy < ms(10), "{healthy:?} with all views");
-    let [one, other] = ["view-va-1a", "view-va-1b"].map(|name| Name::new(name).expect("a name"));
+    let [one, other] = ["view-va-1a", "view-va-1b"].map(name);
 
     cluster.kill_node(&one, Loss::Nothing).await;
     let first = ask(&env, &client, seconds(1)).await.context("as one view dies")?;
@@ -97,9 +96,7 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
     let away = ask(&env, &client, seconds(8)).await.context("from another datacenter")?;
     ensure!(away > ms(55) && away < ms(100), "{away:?} is not a round trip to another datacenter");
 
-    for view in [&one, &other] {
-        cluster.start_node(view).await?;
-    }
+    cluster.start_nodes(&[&one, &other]).await?;
     // They start, are discovered, and pass a few probes.
     ask(&env, &client, seconds(15)).await.context("as they come back")?;
     let home = ask(&env, &client, seconds(3)).await?;
@@ -111,17 +108,14 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
 /// than their answers.
 #[test]
 fn an_ejected_view_of_another_datacenter_is_readmitted() {
-    with_large_stack(|| SimWorld::run(12, a_far_view_returns));
+    simulate(12, a_far_view_returns);
 }
 
 async fn a_far_view_returns(world: SimWorld) -> Result<()> {
     let (mut cluster, client, _) = start(world).await?;
     let env = cluster.env();
-    let [one, other, far] =
-        ["view-va-1a", "view-va-1b", "view-or-1a"].map(|name| Name::new(name).expect("a name"));
-    for view in [&one, &other] {
-        cluster.kill_node(view, Loss::Nothing).await;
-    }
+    let [one, other, far] = ["view-va-1a", "view-va-1b", "view-or-1a"].map(name);
+    cluster.kill_nodes(&[&one, &other], Loss::Nothing).await;
     ask(&env, &client, seconds(8)).await?;
     cluster.kill_node(&far, Loss::Nothing).await;
     // Several at once, so that it fails often enough before it counts as disconnected.
@@ -129,9 +123,7 @@ async fn a_far_view_returns(world: SimWorld) -> Result<()> {
     let ejected = client.api_load().await?.1.out;
     ensure!(ejected.contains(&far), "ejected: {ejected:?}");
 
-    for view in [&one, &other] {
-        cluster.start_node(view).await?;
-    }
+    cluster.start_nodes(&[&one, &other]).await?;
     ask(&env, &client, seconds(15)).await?;
     cluster.start_node(&far).await?;
     ask(&env, &client, seconds(15)).await?;
@@ -145,8 +137,8 @@ async fn a_far_view_returns(world: SimWorld) -> Result<()> {
 /// last 128 answers, so the number of delayed queries differs from seed to seed.
 #[test]
 fn a_view_behind_a_lossy_link_barely_slows_queries() {
-    for seed in seeds(13..16) {
-        with_large_stack(move || SimWorld::run(seed, a_network_is_bad));
+    for seed in seeds(13..amount(14, 16)) {
+        simulate(seed, a_network_is_bad);
     }
 }
 
@@ -156,15 +148,8 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
     ask(&env, &client, seconds(3)).await?;
     let usual = ask(&env, &client, seconds(3)).await?;
 
-    let lossy_view = Name::new("view-va-1a")?;
-    let view = cluster.topology.node(&lossy_view).context("the view")?.bind();
-    for api in cluster
-        .topology
-        .nodes_in(&cluster.topology.datacenters[0])
-        .filter(|n| n.has_role(Role::Api))
-    {
-        cluster.world.net().set_link(api.bind(), view, Link { loss: 0.05, ..Link::default() });
-    }
+    let lossy_view = name("view-va-1a");
+    cluster.set_link("api-va", &lossy_view, Link { loss: 0.05, ..Link::default() });
     let before = client.api_load().await?.1;
 
     let (began, mut delayed) = (env.now(), Vec::new());
@@ -206,7 +191,7 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
 /// All work again once the partition heals.
 #[test]
 fn recent_and_exact_reads_work_without_the_log() {
-    with_large_stack(|| SimWorld::run(12, the_log_is_cut_off));
+    simulate(12, the_log_is_cut_off);
 }
 
 async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
@@ -214,9 +199,7 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
     let env = cluster.env();
     let here = cluster.topology.datacenters[0].clone();
     let limit = seconds(12);
-    let hasty = cluster
-        .client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, limit)
-        .await?;
+    let hasty = cluster.client_in(&here, ClientRole::Writer).await?.within(limit);
     let all = "SELECT ?s ?o { ?s <urn:p> ?o } ORDER BY ?s";
     let before = client.query_all(all, Position::Exact(version)).await?;
     ensure!(before.rows.len() as u64 == SUBJECTS);
@@ -294,7 +277,7 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
         );
     }
 
-    cluster.world.net().heal();
+    cluster.heal();
     let back = env.now() + seconds(30);
     while let Err(error) = client.query_all("ASK { ?s ?p ?o }", Position::Latest).await {
         ensure!(env.now() < back, "still failing: {error}");
@@ -314,15 +297,13 @@ fn names_quorum(error: &str) -> bool {
 /// A caller cancels its request: within a round trip the view stops working on it, and counts it.
 #[test]
 fn a_view_cancels_work_when_its_caller_leaves() {
-    with_large_stack(|| SimWorld::run(13, caller_leaves));
+    simulate(13, caller_leaves);
 }
 
 async fn caller_leaves(world: SimWorld) -> Result<()> {
     let (mut cluster, _client, version) = start(world).await?;
     let env = cluster.env();
-    let (peers, directory, _) = cluster.nodes(&cluster.topology.datacenters[1].clone())?;
-    let view = discover(&directory, Role::View, |view| view.node.as_str() == "view-va-1a").await?;
-    let peer = peers.peer(&view, Lane::Calls).await?;
+    let peer = cluster.operator_in("or")?.peer("view-va-1a").await?;
     let round_trip = ms(60);
     let deadline = || env.now() + seconds(20);
     let before = peer.ask(&ViewLoad, deadline()).await?;

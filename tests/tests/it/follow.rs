@@ -3,24 +3,22 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, Term};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_tests::layouts::logs_and_va;
+use beam_tests::{SimCluster, iri, ms, name, seconds, simulate};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::{LogIndex, Name, Role};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The link to the view: about 25 KB/s get through.
-const LATENCY: Duration = Duration::from_millis(65);
+const LATENCY: Duration = ms(65);
 const LOSS: f64 = 0.2;
 
 /// A restarted view has many entries to catch up with. It applies each on arrival, not in large
 /// batches.
 #[test]
 fn a_view_behind_a_lossy_link_keeps_applying() {
-    with_large_stack(|| {
-        SimWorld::run(41, |world| {
-            story(world, Entries { count: 60, letters: 48 << 10 }, true, seconds(8))
-        })
+    simulate(41, async |world| {
+        story(world, Entries { count: 60, letters: 48 << 10 }, true, seconds(8)).await
     });
 }
 
@@ -28,10 +26,8 @@ fn a_view_behind_a_lossy_link_keeps_applying() {
 /// local one again. The transfer must not start over each time.
 #[test]
 fn a_large_entry_arrives_over_a_slow_link_from_another_datacenter() {
-    with_large_stack(|| {
-        SimWorld::run(42, |world| {
-            story(world, Entries { count: 2, letters: 890 << 10 }, false, seconds(90))
-        })
+    simulate(42, async |world| {
+        story(world, Entries { count: 2, letters: 890 << 10 }, false, seconds(90)).await
     });
 }
 
@@ -48,28 +44,21 @@ async fn story(
     has_log: bool,
     still_max: Duration,
 ) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster = SimCluster::start_with(world, logs_and_va).await?;
     let env = cluster.env();
-    let clients = cluster.clients(PATIENCE).await?;
-    let home = cluster.topology.datacenters[0].clone();
-    let client = clients[&home].clone();
-    let view = Name::new("view-va-1b")?;
-    let address = cluster.topology.node(&view).context("it is in the topology")?.bind();
-    let logs: Vec<_> = cluster.topology.nodes_with(Role::Log).cloned().collect();
-    for log in &logs {
-        let bad = Link { loss: LOSS, ..Link::of(LATENCY) };
-        cluster.world.net().set_link(log.bind(), address, bad);
-        if log.datacenter == home && !has_log {
-            cluster.kill_node(&log.name, Loss::Unsynced).await;
-        }
+    let client = cluster.writer().await?;
+    let view = name("view-va-1b");
+    for log in cluster.names(Role::Log) {
+        cluster.set_link(log, &view, Link { loss: LOSS, ..Link::of(LATENCY) });
+    }
+    if !has_log {
+        cluster.kill_node("log-va", Loss::Unsynced).await;
     }
     cluster.kill_node(&view, Loss::Nothing).await;
     let mut last = LogIndex(0);
     for number in 0..entries.count {
         let letters: String =
             (0..entries.letters / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
-        let iri = |text: &str| Term::Iri(text.to_owned());
         let mut facts = Builder::new();
         // A fact may not be as large as an entry.
         let (one, other) = letters.split_at(letters.len() / 2);
@@ -85,7 +74,7 @@ async fn story(
     let began = env.now();
     let (mut applied, mut moved, mut longest) = (LogIndex(0), began, Duration::ZERO);
     while applied < last {
-        env.sleep(Duration::from_millis(250)).await;
+        env.sleep(ms(250)).await;
         let now = position(&client, &view).await?;
         if now > applied {
             (applied, moved) = (now, env.now());
@@ -98,10 +87,7 @@ async fn story(
     }
     let took = env.now() - began;
     println!("{last} was applied after {took:?}; longest time without progress: {longest:?}");
-    ensure!(
-        took > entries.count as u32 * Duration::from_millis(500),
-        "the link was too fast for this test: {took:?}"
-    );
+    ensure!(took > entries.count as u32 * ms(500), "the link was too fast for this test: {took:?}");
     Ok(())
 }
 

@@ -3,121 +3,94 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
-use beam_control::verify::verify;
 use beam_disk::sim::Loss;
-use beam_remote::view::RemoteViews;
-use beam_server::local::checks::until_serving;
-use beam_store::Store;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::one_datacenter;
+use beam_tests::{SimCluster, iri, name, partition, seconds, simulate};
+use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{Name, Range, Role};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// After this time without writes, views have done their background work.
-const REST: Duration = Duration::from_secs(10);
+const REST: Duration = seconds(10);
 const RETAINED: u64 = 20;
 
 #[test]
 fn rows_are_even_across_32_partitions_although_three_classes_have_a_third_of_the_facts() {
-    with_large_stack(|| {
-        SimWorld::run(1, |world| async move {
-            let sizes = Sizes::default().with(Size::FrequentFacts, 100);
-            let mut cluster = start(world.with_sizes(sizes), 32).await?;
-            let (_, client) = cluster.clients(PATIENCE).await?.pop_first().context("a client")?;
-            for first in (0..9000).step_by(3000) {
-                insert(&client, first..first + 3000).await?;
-            }
-            cluster.env().sleep(2 * REST).await;
-            expect_instances(&client, Position::Latest, 3000).await?;
+    simulate(1, async |world| {
+        let sizes = Sizes::default().with(Size::FrequentFacts, 100);
+        let mut cluster = start(world.with_sizes(sizes), 32).await?;
+        let client = cluster.writer().await?;
+        for first in (0..9000).step_by(3000) {
+            insert(&client, first..first + 3000).await?;
+        }
+        cluster.sleep(2 * REST).await;
+        expect_instances(&client, Position::Latest, 3000).await?;
 
-            let mut rows = Vec::new();
-            for view in views(&cluster) {
-                cluster.kill_node(&view.name, Loss::Nothing).await;
-                let directory = cluster.view_directory(&view.name);
-                let store = Store::open(
-                    &directory,
-                    &cluster.topology.cluster,
-                    &view.serves,
-                    &cluster.store_options(),
-                )?;
-                rows.push(store.snapshot().segments().map(|segment| segment.rows()).sum::<u64>());
-            }
-            let mean = rows.iter().sum::<u64>() / 32;
-            ensure!(mean > 2000 && rows.iter().all(|rows| 10 * rows <= 12 * mean), "{rows:?}");
-            Ok(())
-        })
+        let mut rows = Vec::new();
+        for view in views(&cluster) {
+            cluster.kill_node(&view.name, Loss::Nothing).await;
+            let store = cluster.open_store(&view.name)?;
+            rows.push(store.snapshot().segments().map(|segment| segment.rows()).sum::<u64>());
+        }
+        let mean = rows.iter().sum::<u64>() / 32;
+        ensure!(mean > 2000 && rows.iter().all(|rows| 10 * rows <= 12 * mean), "{rows:?}");
+        Ok(())
     });
 }
 
 #[test]
 fn frequent_objects_survive_deletes_restarts_and_copies_into_other_partitions() {
-    with_large_stack(|| {
-        SimWorld::run(2, |world| async move {
-            let mut cluster = start(world.with_sizes(Sizes::tiny()), 4).await?;
-            let env = cluster.env();
-            let clients = cluster.clients(PATIENCE).await?;
-            let (home, client) = clients.first_key_value().context("a client")?;
-            let before = insert(client, 0..150).await?;
-            env.sleep(REST).await;
-            ensure!(!env.sizes().never_reached().contains(&Size::FrequentFacts));
-            client.update("DELETE WHERE { <urn:0> ?p ?o }").await?;
-            expect_instances(client, before, 50).await?;
+    simulate(2, async |world| {
+        let mut cluster = start(world.with_sizes(Sizes::tiny()), 4).await?;
+        let env = cluster.env();
+        let clients = cluster.clients().await?;
+        let (_, client) = clients.first_key_value().context("a client")?;
+        let before = insert(client, 0..150).await?;
+        env.sleep(REST).await;
+        ensure!(!env.sizes().never_reached().contains(&Size::FrequentFacts));
+        client.update("DELETE WHERE { <urn:0> ?p ?o }").await?;
+        expect_instances(client, before, 50).await?;
 
-            let mut instances = 49;
-            // Equal partitions copy images, and others copy rows.
-            for (round, partitions) in [3, 3, 1, 2].into_iter().enumerate() {
-                for i in 0..RETAINED {
-                    client
-                        .update(&format!("INSERT DATA {{ <urn:round{round}> <urn:number> {i} }}"))
-                        .await?;
-                }
-                env.sleep(REST).await;
-                cluster.truncate_log(client, RETAINED * (round as u64 + 1), PATIENCE).await?;
-                let old = views(&cluster);
-                for part in 0..partitions {
-                    cluster
-                        .join_node(view_like(&old[0], &format!("r{round}"), part, partitions)?, 0.0)
-                        .await?;
-                }
-                env.sleep(REST).await;
-                until_serving(&env, &clients, PATIENCE).await?;
-                insert(client, 300 + 3 * round..303 + 3 * round).await?;
-                instances += 1;
-                client.update("INSERT DATA { GRAPH <urn:g> { <urn:x> a <urn:class0> } }").await?;
-                let mut clearing = client.bulk().await?;
-                clearing.clear_graph(Some(&beam_wire::Term::Iri("urn:g".into())));
-                clearing.commit().await?;
-                env.sleep(REST).await;
-
-                let (peers, directory, _) = cluster.nodes(home)?;
-                let report = verify(
-                    &env,
-                    &RemoteViews::start(&env, peers, directory, home.clone()),
-                    true,
-                    env.now() + PATIENCE,
-                )
-                .await;
-                ensure!(
-                    report.findings.is_empty()
-                        && report.compared.len() == old.len() + partitions as usize,
-                    "{report:?}"
-                );
-
-                for view in old {
-                    cluster.retire_node(&view.name).await;
-                }
-                for view in views(&cluster) {
-                    cluster.kill_node(&view.name, Loss::Nothing).await;
-                    cluster.start_node(&view.name).await?;
-                }
-                env.sleep(6 * REST).await;
-                expect_instances(client, Position::Latest, instances).await?;
+        let mut instances = 49;
+        // Equal partitions copy images, and others copy rows.
+        for (round, partitions) in [3, 3, 1, 2].into_iter().enumerate() {
+            for i in 0..RETAINED {
+                client
+                    .update(&format!("INSERT DATA {{ <urn:round{round}> <urn:number> {i} }}"))
+                    .await?;
             }
-            Ok(())
-        })
+            env.sleep(REST).await;
+            cluster.truncate_log(client, RETAINED * (round as u64 + 1)).await?;
+            let old = views(&cluster);
+            for part in 0..partitions {
+                cluster
+                    .join_node(view_like(&old[0], &format!("r{round}"), part, partitions))
+                    .await?;
+            }
+            env.sleep(REST).await;
+            cluster.until_serving(&clients).await?;
+            insert(client, 300 + 3 * round..303 + 3 * round).await?;
+            instances += 1;
+            client.update("INSERT DATA { GRAPH <urn:g> { <urn:x> a <urn:class0> } }").await?;
+            let mut clearing = client.bulk().await?;
+            clearing.clear_graph(Some(&iri("urn:g")));
+            clearing.commit().await?;
+            env.sleep(REST).await;
+
+            cluster.operator().await?.ensure_views_agree(old.len() + partitions as usize).await?;
+
+            for view in old {
+                cluster.retire_node(&view.name).await;
+            }
+            for view in views(&cluster) {
+                cluster.restart_node(&view.name, Loss::Nothing).await?;
+            }
+            env.sleep(6 * REST).await;
+            expect_instances(client, Position::Latest, instances).await?;
+        }
+        Ok(())
     });
 }
 
@@ -126,30 +99,21 @@ async fn start(world: SimWorld, partitions: u32) -> Result<SimCluster> {
     let mut like = None;
     let without_views = |topology: &mut Topology| {
         like = topology.nodes_with(Role::View).next().cloned();
-        topology.datacenters.truncate(1);
-        topology.links.clear();
-        topology.nodes.retain(|node| {
-            node.datacenter == topology.datacenters[0] && !node.has_role(Role::View)
-        });
-        topology.verdicts.slots_log2 = 12;
+        one_datacenter(topology);
+        topology.nodes.retain(|node| !node.has_role(Role::View));
         topology.view.checkpoint = Some(RETAINED);
     };
-    let mut cluster = SimCluster::prepare(world, 0.0, without_views)?;
+    let mut cluster = SimCluster::prepare(world, without_views)?;
     for part in 0..partitions {
-        cluster
-            .add_node(view_like(like.as_ref().context("a view")?, "first", part, partitions)?, 0.0);
+        cluster.add_node(view_like(like.as_ref().context("a view")?, "first", part, partitions));
     }
-    cluster.publish_dns();
-    for node in cluster.topology.nodes.clone() {
-        cluster.start_node(&node.name).await?;
-    }
+    cluster.start_all().await?;
     Ok(cluster)
 }
 
-fn view_like(like: &Node, generation: &str, part: u32, partitions: u32) -> Result<Node> {
-    let mut view = Node { name: Name::new(format!("view-{generation}-{part}"))?, ..like.clone() };
-    view.serves.iter_mut().for_each(|served| served.range = Range::partition(part, partitions));
-    Ok(view)
+fn view_like(like: &Node, generation: &str, part: u32, partitions: u32) -> Node {
+    let name = name(&format!("view-{generation}-{part}"));
+    Node { name, serves: partition(part + 1, partitions), ..like.clone() }
 }
 
 fn views(cluster: &SimCluster) -> Vec<Node> {

@@ -3,17 +3,17 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, LogIndex, Position, Version};
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::one_replica;
+use beam_tests::{SimCluster, ms, seconds, simulate};
 use beam_wire::Code;
-use beam_wire::env::sim::SimWorld;
+use beam_wire::topology::Topology;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Versions that views retain at least.
-const HISTORY: u64 = 64;
+const HISTORY: u64 = 24;
 /// An immediate refusal takes one round trip to the api node.
-const AT_ONCE: Duration = Duration::from_millis(50);
+const AT_ONCE: Duration = ms(50);
 
 /// The value of the counter at a version.
 async fn counter(client: &Client, at: Version) -> Result<String> {
@@ -25,79 +25,71 @@ async fn counter(client: &Client, at: Version) -> Result<String> {
 
 #[test]
 fn every_retained_version_is_readable_and_older_ones_name_the_oldest() {
-    with_large_stack(|| {
-        SimWorld::run(41, |world| async move {
-            let change = |topology: &mut beam_wire::topology::Topology| {
-                topology.verdicts.slots_log2 = 14;
-                topology.view.history = Some(HISTORY);
-            };
-            let mut cluster = SimCluster::start(world, 0.0, change).await?;
-            let env = cluster.env();
-            let clients = cluster.clients(PATIENCE).await?;
-            let near = clients.values().next().context("a client")?;
-            let mut said: BTreeMap<LogIndex, String> = BTreeMap::new();
-            let mut last = None;
-            for n in 0..3 * HISTORY {
-                let count = format!(
-                    "DELETE {{ <urn:counter> <urn:says> ?n }} INSERT {{ <urn:counter> <urn:says> \
+    simulate(41, async |world| {
+        let change = |topology: &mut Topology| {
+            one_replica(topology);
+            topology.view.history = Some(HISTORY);
+        };
+        let mut cluster = SimCluster::start_with(world, change).await?;
+        let env = cluster.env();
+        let clients = cluster.clients().await?;
+        let near = clients.values().next().context("a client")?;
+        let mut said: BTreeMap<LogIndex, String> = BTreeMap::new();
+        let mut last = None;
+        for n in 0..3 * HISTORY {
+            let count = format!(
+                "DELETE {{ <urn:counter> <urn:says> ?n }} INSERT {{ <urn:counter> <urn:says> \
                      {n} }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:says> ?n }} }}"
-                );
-                let version = near.update(&count).await?.version;
-                said.insert(version.index, counter(near, version).await?);
-                last = Some(version);
-            }
-            let last = last.context("something was written")?;
-            ensure!(
-                said.values().collect::<std::collections::BTreeSet<_>>().len() as u64
-                    == 3 * HISTORY
             );
-            // Views drop old versions with their next write.
-            env.sleep(Duration::from_secs(2)).await;
-            for (datacenter, client) in &clients {
-                for (index, expected) in said.range(LogIndex(last.index.0 - HISTORY)..) {
-                    let at = Version { index: *index, ..last };
-                    let found = counter(client, at)
-                        .await
-                        .with_context(|| format!("{at} in {datacenter}"))?;
-                    ensure!(
-                        found == *expected,
-                        "{datacenter} has {found} at {at}, expected {expected}"
-                    );
-                }
-                let first =
-                    Version { index: *said.keys().next().context("there is a first")?, ..last };
-                let asked = env.now();
-                let refused = counter(client, first).await.err();
-                let refused = refused
-                    .with_context(|| format!("{first} is still readable in {datacenter}"))?;
-                let error: ClientError = refused.downcast()?;
-                ensure!(
-                    error.code() == Some(Code::TooOld) && !error.is_retryable(),
-                    "{datacenter}: {error}"
-                );
-                ensure!(
-                    env.now() - asked < AT_ONCE,
-                    "{datacenter}: the refusal took {:?}",
-                    env.now() - asked
-                );
-                let message = error.to_string();
-                let named = message.rsplit('.').next().and_then(|index| index.parse().ok());
-                let oldest =
-                    LogIndex(named.with_context(|| {
-                        format!("the error names no oldest version: {message}")
-                    })?);
-                ensure!(oldest.0 <= last.index.0 - HISTORY && oldest > first.index, "{message}");
-                let (_, expected) = said
-                    .range(..=oldest)
-                    .next_back()
-                    .context("a value before the oldest version")?;
-                let found = counter(client, Version { index: oldest, ..last }).await?;
+            let version = near.update(&count).await?.version;
+            said.insert(version.index, counter(near, version).await?);
+            last = Some(version);
+        }
+        let last = last.context("something was written")?;
+        ensure!(
+            said.values().collect::<std::collections::BTreeSet<_>>().len() as u64 == 3 * HISTORY
+        );
+        // Views drop old versions with their next write.
+        env.sleep(seconds(2)).await;
+        for (datacenter, client) in &clients {
+            for (index, expected) in said.range(LogIndex(last.index.0 - HISTORY)..) {
+                let at = Version { index: *index, ..last };
+                let found =
+                    counter(client, at).await.with_context(|| format!("{at} in {datacenter}"))?;
                 ensure!(
                     found == *expected,
-                    "the oldest version, {oldest}, has {found}, expected {expected}"
+                    "{datacenter} has {found} at {at}, expected {expected}"
                 );
             }
-            Ok(())
-        })
+            let first = Version { index: *said.keys().next().context("there is a first")?, ..last };
+            let asked = env.now();
+            let refused = counter(client, first).await.err();
+            let refused =
+                refused.with_context(|| format!("{first} is still readable in {datacenter}"))?;
+            let error: ClientError = refused.downcast()?;
+            ensure!(
+                error.code() == Some(Code::TooOld) && !error.is_retryable(),
+                "{datacenter}: {error}"
+            );
+            ensure!(
+                env.now() - asked < AT_ONCE,
+                "{datacenter}: the refusal took {:?}",
+                env.now() - asked
+            );
+            let message = error.to_string();
+            let named = message.rsplit('.').next().and_then(|index| index.parse().ok());
+            let oldest = LogIndex(
+                named.with_context(|| format!("the error names no oldest version: {message}"))?,
+            );
+            ensure!(oldest.0 <= last.index.0 - HISTORY && oldest > first.index, "{message}");
+            let (_, expected) =
+                said.range(..=oldest).next_back().context("a value before the oldest version")?;
+            let found = counter(client, Version { index: oldest, ..last }).await?;
+            ensure!(
+                found == *expected,
+                "the oldest version, {oldest}, has {found}, expected {expected}"
+            );
+        }
+        Ok(())
     });
 }

@@ -1,11 +1,11 @@
 //! Nodes that have host names, and come back at other IP addresses, as pods do.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Builder, Client, Position, Term};
-use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_client::{Client, Position, Term};
+use beam_disk::sim::Loss;
 use beam_server::node::NotReady;
-use beam_testbed::{TopologyBuilder, eventually, name};
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_tests::layouts::empty_topology;
+use beam_tests::{ClientExt, SimCluster, eventually, iri, ms, name, seconds, simulate};
 use beam_wire::env::HostError;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::{Address, Topology, TopologyDns};
@@ -18,100 +18,87 @@ use std::sync::Arc;
 /// depend on nodes that have moved.
 #[test]
 fn no_write_fails_while_all_nodes_move() {
-    with_large_stack(|| {
-        SimWorld::run(1, async |world| {
-            let mut cluster = start(world).await?;
-            let client = client_of_one_api_node(&mut cluster).await?;
-            let is_done = Cell::new(false);
-            let moving = async {
-                for (number, node) in (1..).zip(names(&cluster)) {
-                    move_node(&mut cluster, &node, [10, 9, 9, number].into()).await?;
-                }
-                is_done.set(true);
-                anyhow::Ok(())
-            };
-            let (written, ()) = futures::try_join!(write_until(&client, &is_done), moving)?;
+    simulate(1, async |world| {
+        let mut cluster = start(world).await?;
+        let client = cluster.client_in("va", ClientRole::Admin).await?;
+        let is_done = Cell::new(false);
+        let moving = async {
+            for (number, node) in (1..).zip(names(&cluster)) {
+                move_node(&mut cluster, &node, [10, 9, 9, number].into()).await?;
+            }
+            is_done.set(true);
+            anyhow::Ok(())
+        };
+        let (written, ()) = futures::try_join!(write_until(&client, &is_done), moving)?;
 
-            let stored =
-                client.query_all("SELECT ?n { <urn:s> <urn:p> ?n }", Position::Latest).await?;
-            ensure!(
-                stored.rows.len() == written,
-                "{} of {written} writes are stored",
-                stored.rows.len()
-            );
-            let reports = client.config_reports().await?;
-            ensure!(
-                reports.len() == 7 && reports.iter().all(|report| report.unanswered.is_empty()),
-                "{reports:?}"
-            );
-            Ok(())
-        })
+        let stored = client.query_all("SELECT ?n { <urn:s> <urn:p> ?n }", Position::Latest).await?;
+        ensure!(
+            stored.rows.len() == written,
+            "{} of {written} writes are stored",
+            stored.rows.len()
+        );
+        let reports = client.config_reports().await?;
+        ensure!(
+            reports.len() == 7 && reports.iter().all(|report| report.unanswered.is_empty()),
+            "{reports:?}"
+        );
+        Ok(())
     });
 }
 
 #[test]
 fn an_outage_of_dns_is_reported_and_cuts_off_no_node() {
-    with_large_stack(|| {
-        SimWorld::run(2, async |world| {
-            let mut cluster = start(world).await?;
-            let client = client_of_one_api_node(&mut cluster).await?;
-            write(&client, 0).await?;
+    simulate(2, async |world| {
+        let mut cluster = start(world).await?;
+        let client = cluster.client_in("va", ClientRole::Admin).await?;
+        write(&client, 0).await?;
 
-            // An api node never dials a client, so the client must remember the address.
-            let api = name("api-va");
-            cluster.world.dns().set_host(&host(&api), Err(HostError::Failed("no server".into())));
-            cluster.kill_node(&api, Loss::Unsynced).await;
-            cluster.env().sleep(seconds(5)).await;
-            cluster.start_node(&api).await?;
-            write(&client, 1).await?;
+        // An api node never dials a client, so the client must remember the address.
+        let api = name("api-va");
+        cluster.world.dns().set_host(&host(&api), Err(HostError::Failed("no server".into())));
+        cluster.kill_node(&api, Loss::Unsynced).await;
+        cluster.sleep(seconds(5)).await;
+        cluster.start_node(&api).await?;
+        write(&client, 1).await?;
 
-            cluster.world.dns().set_host(&host(&name("view-or")), Err(HostError::NotFound));
-            cluster.env().sleep(seconds(1)).await;
-            let reports = client.config_reports().await?;
-            let report = reports
-                .iter()
-                .find(|report| report.node == name("log-ie"))
-                .context("it reports")?;
-            let expected = [(name("view-or"), "view-or.pods.test: host name not found".to_owned())];
-            ensure!(report.unanswered == expected, "{report:?}");
-            Ok(())
-        })
+        cluster.world.dns().set_host(&host(&name("view-or")), Err(HostError::NotFound));
+        cluster.sleep(seconds(1)).await;
+        let reports = client.config_reports().await?;
+        let report =
+            reports.iter().find(|report| report.node == name("log-ie")).context("it reports")?;
+        let expected = [(name("view-or"), "view-or.pods.test: host name not found".to_owned())];
+        ensure!(report.unanswered == expected, "{report:?}");
+        Ok(())
     });
 }
 
 /// If such a node counted as ready, a rolling restart would go on to stop the quorum.
 #[test]
 fn a_log_node_with_an_empty_disk_is_ready_only_as_a_voter() {
-    with_large_stack(|| {
-        SimWorld::run(3, async |world| {
-            let mut cluster = start(world).await?;
-            let node = name("log-ie");
-            cluster.kill_node(&node, Loss::Nothing).await;
-            cluster.set_disk(
-                &node,
-                SimDisk::new(&cluster.world.env("new-disk"), SimDiskOptions::default()),
-            );
-            cluster.start_node(&node).await?;
-            let readiness = cluster.readiness(&node)?;
-            let obstacle = async || Ok(readiness().err());
-            eventually("it is no voter")
-                .every_ms(10)
-                .sees(obstacle, |why| *why == Some(NotReady::NoVoter))
-                .await?;
-            eventually("it is ready").every_ms(10).sees(obstacle, Option::is_none).await?;
+    simulate(3, async |world| {
+        let mut cluster = start(world).await?;
+        let node = name("log-ie");
+        cluster.kill_node(&node, Loss::Nothing).await;
+        cluster.wipe_logs(&[&node]);
+        cluster.start_node(&node).await?;
+        let readiness = cluster.readiness(&node)?;
+        let obstacle = async || Ok(readiness().err());
+        eventually("it is no voter")
+            .every_ms(10)
+            .sees(obstacle, |why| *why == Some(NotReady::NoVoter))
+            .await?;
+        eventually("it is ready").every_ms(10).sees(obstacle, Option::is_none).await?;
 
-            cluster.kill_node(&name("log-or"), Loss::Nothing).await;
-            write(&client_of_one_api_node(&mut cluster).await?, 0).await
-        })
+        cluster.kill_node("log-or", Loss::Nothing).await;
+        write(&cluster.client_in("va", ClientRole::Admin).await?, 0).await
     });
 }
 
 /// Starts the nodes before DNS has any of their names, and returns when all are ready.
 async fn start(world: SimWorld) -> Result<SimCluster> {
-    let nodes = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);
+    let nodes = empty_topology(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);
     let nodes = nodes.everywhere("view", &[Role::View]).node("api-va", "va", &[Role::Api]);
-    let nodes = nodes.with(|topology| topology.verdicts.slots_log2 = 12).build();
-    let mut cluster = SimCluster::prepare(world, 0.0, |topology| *topology = nodes)?;
+    let mut cluster = SimCluster::of(world, nodes.build())?;
     cluster.adjust = |options| options.topology = Arc::new(with_host_names(&options.topology));
     let file = TopologyDns::new(&with_host_names(&cluster.topology));
     for record in cluster.topology.srv_records() {
@@ -127,7 +114,7 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
         checks.push(cluster.readiness(&node)?);
     }
     let states = async || Ok(Vec::from_iter(checks.iter().map(|readiness| readiness())));
-    cluster.env().sleep(seconds(5)).await;
+    cluster.sleep(seconds(5)).await;
     let early = states().await?;
     ensure!(early.iter().all(|state| matches!(state, Err(NotReady::NoLog(_)))), "{early:?}");
 
@@ -162,14 +149,14 @@ fn names(cluster: &SimCluster) -> Vec<Name> {
 async fn move_node(cluster: &mut SimCluster, name: &Name, to: IpAddr) -> Result<()> {
     cluster.kill_node(name, Loss::Unsynced).await;
     cluster.world.dns().set_host(&host(name), Err(HostError::NotFound));
-    cluster.env().sleep(seconds(1)).await;
+    cluster.sleep(seconds(1)).await;
 
     let mut nodes = Arc::make_mut(&mut cluster.topology).nodes.iter_mut();
     let node = nodes.find(|node| node.name == *name).context("it is in the topology")?;
     node.address = SocketAddr::new(to, node.address.port()).into();
     cluster.start_node(name).await?;
     let readiness = cluster.readiness(name)?;
-    cluster.env().sleep(seconds(2)).await;
+    cluster.sleep(seconds(2)).await;
     cluster.world.dns().set_host(&host(name), Ok(vec![to]));
     let obstacle = async || Ok(readiness().err());
     eventually(format!("{name} is ready"))
@@ -177,10 +164,6 @@ async fn move_node(cluster: &mut SimCluster, name: &Name, to: IpAddr) -> Result<
         .sees(obstacle, Option::is_none)
         .await?;
     Ok(())
-}
-
-async fn client_of_one_api_node(cluster: &mut SimCluster) -> Result<Client> {
-    cluster.client(&name("va"), &[name("va")], ClientRole::Admin).await
 }
 
 /// Returns the number of writes. The last one begins after the end.
@@ -198,11 +181,7 @@ async fn write_until(client: &Client, is_done: &Cell<bool>) -> Result<usize> {
 }
 
 async fn write(client: &Client, number: usize) -> Result<()> {
-    let mut facts = Builder::new();
-    facts.insert(
-        [Term::Iri("urn:s".into()), Term::Iri("urn:p".into()), Term::string(number.to_string())],
-        None,
-    )?;
-    client.write(facts).await.with_context(|| format!("write {number}"))?;
+    let fact = [iri("urn:s"), iri("urn:p"), Term::string(number.to_string())];
+    client.insert(fact).await.with_context(|| format!("write {number}"))?;
     Ok(())
 }

@@ -1,57 +1,34 @@
 //! Transactions over several calls. The simulator checks them under faults, and the tests of RDF4J
 //! through gateways.
 
-use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
 use beam_client::{
     Builder, Client, ClientError, Edit, GraphSet, Graphs, OpenTransaction, Position, Row, Scope,
     Statement,
 };
 use beam_disk::sim::Loss;
-use beam_testbed::name;
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_tests::layouts::partition_into;
+use beam_tests::{ClientExt, PATIENCE, SimCluster, ms, name, refused_with, seconds, simulate, urn};
 use beam_wire::env::Env;
-use beam_wire::env::sim::SimWorld;
-use beam_wire::{ClientRole, Code, Role, Term};
+use beam_wire::{ClientRole, Code, Term};
 use futures::stream;
-use std::fmt::Debug;
 
 const EVERYTHING: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
 
 /// Runs a story with an admin at each of two api nodes.
-fn run(
-    partitions: u32,
-    story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static,
-) {
-    with_large_stack(move || {
-        SimWorld::run(80, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| {
-                partition_into(topology, partitions);
-                topology
-                    .nodes
-                    .retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
-            })
-            .await?;
-            let everywhere = [name("va"), name("or"), name("ie")];
-            let here = cluster
-                .client_within(&name("va"), &everywhere, ClientRole::Admin, seconds(60))
-                .await?;
-            let there = cluster
-                .client_within(
-                    &name("or"),
-                    &[name("or"), name("va")],
-                    ClientRole::Admin,
-                    seconds(60),
-                )
-                .await?;
-            here.query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
-            story(cluster, [here, there]).await
+fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()>) {
+    simulate(80, async |world| {
+        let mut cluster = SimCluster::start_with(world, |topology| {
+            partition_into(topology, partitions, &["va"]);
+            topology.view.checkpoint = Some(40);
         })
+        .await?;
+        let [va, or, ie] = ["va", "or", "ie"].map(name);
+        let here = cluster.client(&va, &[va.clone(), or.clone(), ie], ClientRole::Admin).await?;
+        let there = cluster.client(&or, &[or.clone(), va], ClientRole::Admin).await?;
+        here.holds("?s ?p ?o").await?;
+        story(cluster, [here, there].map(|client| client.within(PATIENCE))).await
     });
-}
-
-fn iri(text: impl std::fmt::Display) -> Term {
-    Term::Iri(format!("urn:{text}"))
 }
 
 async fn edit(
@@ -60,21 +37,6 @@ async fn edit(
     edits: Vec<Edit>,
 ) -> Result<(), ClientError> {
     transaction.edit(scope, stream::iter([Ok(edits)])).await
-}
-
-async fn holds(client: &Client, pattern: &str) -> Result<bool> {
-    client
-        .query_all(&format!("ASK {{ {pattern} }}"), Position::Latest)
-        .await?
-        .boolean()
-        .context("it is an ASK")
-}
-
-fn fails_with<T: Debug>(result: Result<T, ClientError>, code: Code) -> Result<String> {
-    match result {
-        Err(error) if error.code() == Some(code) => Ok(error.to_string()),
-        other => anyhow::bail!("{other:?} instead of {code:?}"),
-    }
 }
 
 fn sorted(mut rows: Vec<Row>) -> Vec<String> {
@@ -91,24 +53,24 @@ fn draw_step(env: &Env) -> (Option<Edit>, String) {
     let within = |triple: &str| {
         graph.map_or(triple.to_owned(), |graph| format!("GRAPH <urn:{graph}> {{ {triple} }}"))
     };
-    let (fact, data) = ([&s, &p, &o].map(iri), within(&format!("<urn:{s}> <urn:{p}> <urn:{o}>")));
-    let graphs = graph.map_or(Graphs::Default, |graph| Graphs::Named(iri(graph)));
+    let (fact, data) = ([&s, &p, &o].map(urn), within(&format!("<urn:{s}> <urn:{p}> <urn:{o}>")));
+    let graphs = graph.map_or(Graphs::Default, |graph| Graphs::Named(urn(graph)));
     let matching = |pattern, graphs| Some(Edit::DeleteMatching { pattern, graphs });
 
     match env.random_below(12) {
-        0..=4 => (Some(Edit::Insert(fact, graph.map(iri))), format!("INSERT DATA {{ {data} }}")),
-        5 => (Some(Edit::Delete(fact, graph.map(iri))), format!("DELETE DATA {{ {data} }}")),
+        0..=4 => (Some(Edit::Insert(fact, graph.map(urn))), format!("INSERT DATA {{ {data} }}")),
+        5 => (Some(Edit::Delete(fact, graph.map(urn))), format!("DELETE DATA {{ {data} }}")),
         6 => {
             let sparql =
                 format!("DELETE WHERE {{ {} }}", within(&format!("?s <urn:{p}> <urn:{o}>")));
-            (matching([None, Some(iri(p)), Some(iri(o))], graphs), sparql)
+            (matching([None, Some(urn(p)), Some(urn(o))], graphs), sparql)
         }
         7 => {
             let sparql = format!(
                 "DELETE WHERE {{ <urn:{s}> ?p ?o }} ; DELETE WHERE {{ GRAPH ?g {{ <urn:{s}> ?p ?o \
                  }} }}"
             );
-            (matching([Some(iri(s)), None, None], Graphs::All), sparql)
+            (matching([Some(urn(s)), None, None], Graphs::All), sparql)
         }
         8 => (
             matching([None, None, None], graphs),
@@ -152,7 +114,7 @@ fn steps_have_the_effect_of_single_updates() {
         let mut rows_seen = 0;
 
         for round in 0..8 {
-            let before = sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows);
+            let before = sorted(client.rows(EVERYTHING).await?);
             let transaction = client.begin().await?;
             let mut edits = Vec::new();
             for step in 0..20 {
@@ -168,7 +130,7 @@ fn steps_have_the_effect_of_single_updates() {
                     transaction.update(&sparql).await?;
                 }
                 for query in queries.iter().filter(|_| is_queried) {
-                    let expected = sorted(plain.query_all(query, Position::Latest).await?.rows);
+                    let expected = sorted(plain.rows(query).await?);
                     ensure!(
                         sorted(transaction.query(query).await?.rows) == expected,
                         "after {sparql}: {query}"
@@ -176,16 +138,10 @@ fn steps_have_the_effect_of_single_updates() {
                     rows_seen += expected.len();
                 }
             }
-            ensure!(
-                sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == before,
-                "a step is visible"
-            );
+            ensure!(sorted(client.rows(EVERYTHING).await?) == before, "a step is visible");
             transaction.commit().await?;
-            let expected = sorted(plain.query_all(EVERYTHING, Position::Latest).await?.rows);
-            ensure!(
-                sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == expected,
-                "round {round}"
-            );
+            let expected = sorted(plain.rows(EVERYTHING).await?);
+            ensure!(sorted(client.rows(EVERYTHING).await?) == expected, "round {round}");
         }
         ensure!(rows_seen > 100, "the queries found only {rows_seen} rows");
         Ok(())
@@ -221,15 +177,15 @@ async fn conflicts(here: &Client, there: &Client) -> Result<()> {
         second.query("ASK { <urn:b> <urn:taken> ?by }").await?.boolean() == Some(false),
         "its version has changed"
     );
-    fails_with(second.commit().await, Code::Conflict)?;
-    ensure!(!holds(here, "<urn:a> <urn:taken> ?by").await?);
+    refused_with(second.commit().await, Code::Conflict)?;
+    ensure!(!here.holds("<urn:a> <urn:taken> ?by").await?);
 
     // A transaction that has returned nothing is planned again.
     let blind = here.begin().await?;
     blind.update(COUNT).await?;
     there.update(COUNT).await?;
     blind.commit().await?;
-    ensure!(holds(here, "<urn:c> <urn:is> 2").await?, "an increment is lost");
+    ensure!(here.holds("<urn:c> <urn:is> 2").await?, "an increment is lost");
 
     // The rest of an unfinished result is unknown, and so are its reads. Later steps do not wait
     // for it.
@@ -245,13 +201,13 @@ async fn conflicts(here: &Client, there: &Client) -> Result<()> {
     partial.update("INSERT DATA { <urn:copy> <urn:is> 2 }").await?;
     drop(answer);
     there.update(COUNT).await?;
-    fails_with(partial.commit().await, Code::Conflict).map(drop)
+    refused_with(partial.commit().await, Code::Conflict).map(drop)
 }
 
 async fn failed_steps(client: &Client) -> Result<()> {
     let only_own = Some(GraphSet { default: false, named: ["urn:own".to_owned()].into() });
     let confined = Scope { read: only_own.clone(), write: only_own, ..Scope::default() };
-    let fact = || [iri("failed"), iri("p"), iri("o")];
+    let fact = || [urn("failed"), urn("p"), urn("o")];
     let settings = Some(Term::Iri(beam_client::SETTINGS_GRAPH.into()));
     let cases = [
         (&confined, Edit::Insert(fact(), None), Code::Denied),
@@ -263,39 +219,39 @@ async fn failed_steps(client: &Client) -> Result<()> {
         (&Scope::default(), Edit::Insert(fact(), settings), Code::Denied),
         (
             &Scope::default(),
-            Edit::Insert([Term::string("s"), iri("p"), iri("o")], None),
+            Edit::Insert([Term::string("s"), urn("p"), urn("o")], None),
             Code::Invalid,
         ),
     ];
     let ann = client.on_behalf_of(name("ann"));
     for (scope, bad, code) in cases {
         let transaction = ann.begin().await?;
-        edit(&transaction, scope, vec![Edit::Insert(fact(), Some(iri("own")))]).await?;
-        fails_with(transaction.query("SELECT oops").await, Code::Invalid)?;
+        edit(&transaction, scope, vec![Edit::Insert(fact(), Some(urn("own")))]).await?;
+        refused_with(transaction.query("SELECT oops").await, Code::Invalid)?;
         transaction.keep_alive().await.context("a failed query has ended it")?;
-        fails_with(edit(&transaction, scope, vec![bad]).await, code)?;
-        fails_with(
+        refused_with(edit(&transaction, scope, vec![bad]).await, code)?;
+        refused_with(
             ann.resume_transaction(transaction.key().clone()).commit().await,
             Code::NoTransaction,
         )?;
     }
     let demoted = ann.begin().await?;
-    edit(&demoted, &confined, vec![Edit::Insert(fact(), Some(iri("own")))]).await?;
-    fails_with(demoted.commit_as_reader().await, Code::Denied)?;
-    ensure!(!holds(client, "GRAPH ?g { <urn:failed> ?p ?o }").await?);
+    edit(&demoted, &confined, vec![Edit::Insert(fact(), Some(urn("own")))]).await?;
+    refused_with(demoted.commit_as_reader().await, Code::Denied)?;
+    ensure!(!client.holds("GRAPH ?g { <urn:failed> ?p ?o }").await?);
 
     // Deletes from all graphs, and queries, reach only the readable ones.
     let transaction = ann.begin().await?;
     edit(
         &transaction,
         &confined,
-        vec![Edit::DeleteMatching { pattern: [Some(iri("c")), None, None], graphs: Graphs::All }],
+        vec![Edit::DeleteMatching { pattern: [Some(urn("c")), None, None], graphs: Graphs::All }],
     )
     .await?;
     edit(
         &transaction,
         &confined,
-        vec![Edit::Insert([iri("c"), iri("p"), iri("o")], Some(iri("own")))],
+        vec![Edit::Insert([urn("c"), urn("p"), urn("o")], Some(urn("own")))],
     )
     .await?;
     let seen = transaction
@@ -305,7 +261,7 @@ async fn failed_steps(client: &Client) -> Result<()> {
         .await?;
     ensure!(seen.rows.len() == 1, "{:?}", seen.rows);
     transaction.commit().await?;
-    ensure!(holds(client, "<urn:c> <urn:is> ?n").await?);
+    ensure!(client.holds("<urn:c> <urn:is> ?n").await?);
 
     let shapes = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { \
         GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
@@ -325,27 +281,27 @@ async fn failed_steps(client: &Client) -> Result<()> {
 async fn large_inserts(client: &Client) -> Result<()> {
     const FACTS: usize = 17_000;
     let small = Scope { memory_bytes: Some(6 << 20), ..Scope::default() };
-    let graph = || Some(iri("large"));
+    let graph = || Some(urn("large"));
     let mut old = Builder::new();
-    old.insert([iri("old"), iri("p"), iri("o")], graph())?;
+    old.insert([urn("old"), urn("p"), urn("o")], graph())?;
     client.write(old).await?;
 
     let transaction = client.begin().await?;
     let long = Term::string("long ".repeat(220_000));
     let first = vec![
-        Edit::DeleteMatching { pattern: [None, None, None], graphs: Graphs::Named(iri("large")) },
-        Edit::Insert([iri("long"), iri("p"), long.clone()], graph()),
+        Edit::DeleteMatching { pattern: [None, None, None], graphs: Graphs::Named(urn("large")) },
+        Edit::Insert([urn("long"), urn("p"), long.clone()], graph()),
     ];
     edit(&transaction, &small, first).await?;
     for half in [0..FACTS / 2, FACTS / 2..FACTS] {
         let inserts = half.map(|number| {
-            Edit::Insert([iri(number), iri("p"), Term::string(format!("fact {number}"))], graph())
+            Edit::Insert([urn(number), urn("p"), Term::string(format!("fact {number}"))], graph())
         });
         edit(&transaction, &small, inserts.collect()).await?;
     }
-    let refusal = fails_with(transaction.query("ASK {}").await, Code::TooLarge)?;
+    let refusal = refused_with(transaction.query("ASK {}").await, Code::TooLarge)?;
     ensure!(refusal.contains("can only insert more"), "{refusal}");
-    ensure!(holds(client, "GRAPH <urn:large> { <urn:old> ?p ?o }").await?);
+    ensure!(client.holds("GRAPH <urn:large> { <urn:old> ?p ?o }").await?);
     transaction.commit().await?;
 
     let count = format!(
@@ -353,22 +309,19 @@ async fn large_inserts(client: &Client) -> Result<()> {
          + 1)"
     );
     ensure!(
-        holds(client, &count).await?
-            && !holds(client, "GRAPH <urn:large> { <urn:old> ?p ?o }").await?
+        client.holds(&count).await?
+            && !client.holds("GRAPH <urn:large> { <urn:old> ?p ?o }").await?
     );
-    let rows = client
-        .query_all("SELECT ?o { GRAPH <urn:large> { <urn:long> ?p ?o } }", Position::Latest)
-        .await?
-        .rows;
+    let rows = client.rows("SELECT ?o { GRAPH <urn:large> { <urn:long> ?p ?o } }").await?;
     ensure!(rows == [[Some(long)]], "the long term has changed");
 
     // The copy is too large for a query to see it, which must not end its transaction.
     let copying = client.begin().await?;
     let tiny = Scope { memory_bytes: Some(1 << 20), ..Scope::default() };
     copying.update_statement(&Statement::new("COPY <urn:large> TO <urn:copy>").scope(tiny)).await?;
-    fails_with(copying.query("ASK { ?s ?p ?o }").await, Code::QueryTooLarge)?;
+    refused_with(copying.query("ASK { ?s ?p ?o }").await, Code::QueryTooLarge)?;
     copying.commit().await?;
-    ensure!(holds(client, &count.replace("urn:large", "urn:copy")).await?);
+    ensure!(client.holds(&count.replace("urn:large", "urn:copy")).await?);
     Ok(())
 }
 
@@ -379,9 +332,9 @@ async fn owners_and_idleness(env: &Env, client: &Client) -> Result<()> {
     kept.update("INSERT DATA { <urn:kept> <urn:p> 1 }").await?;
     for stranger in [bob.clone(), client.clone(), ann.database("other")] {
         let resumed = || stranger.resume_transaction(kept.key().clone());
-        fails_with(resumed().query(EVERYTHING).await, Code::NoTransaction)?;
-        fails_with(resumed().rollback().await, Code::NoTransaction)?;
-        fails_with(resumed().commit().await, Code::NoTransaction)?;
+        refused_with(resumed().query(EVERYTHING).await, Code::NoTransaction)?;
+        refused_with(resumed().rollback().await, Code::NoTransaction)?;
+        refused_with(resumed().commit().await, Code::NoTransaction)?;
     }
 
     let mut abandoned = Vec::new();
@@ -389,7 +342,7 @@ async fn owners_and_idleness(env: &Env, client: &Client) -> Result<()> {
         ensure!(abandoned.len() < 1000, "open transactions have no bound");
         match ann.begin().await {
             Ok(transaction) => abandoned.push(transaction),
-            refused => break fails_with(refused.map(drop), Code::Overloaded)?,
+            refused => break refused_with(refused.map(drop), Code::Overloaded)?,
         }
     };
     ensure!(refusal.contains("`ann`"), "{refusal}");
@@ -399,11 +352,11 @@ async fn owners_and_idleness(env: &Env, client: &Client) -> Result<()> {
     for _ in 0..2 {
         env.sleep(kept.keep_alive().await? / 2 + seconds(1)).await;
     }
-    fails_with(abandoned.swap_remove(0).commit().await, Code::NoTransaction)?;
+    refused_with(abandoned.swap_remove(0).commit().await, Code::NoTransaction)?;
     ann.begin().await?.rollback().await?;
     kept.commit().await?;
     ensure!(
-        holds(client, "<urn:kept> ?p ?o").await? && !holds(client, "<urn:abandoned> ?p ?o").await?
+        client.holds("<urn:kept> ?p ?o").await? && !client.holds("<urn:abandoned> ?p ?o").await?
     );
     Ok(())
 }
@@ -460,7 +413,7 @@ fn a_repeated_commit_has_the_outcome_of_the_first() {
         let mut outcomes = std::collections::BTreeSet::new();
         // This client cannot reach the node of the transaction, so it aborts what is not committed
         // yet.
-        let apart = cluster.client(&name("ie"), &[name("ie")], ClientRole::Writer).await?;
+        let apart = cluster.client_in("ie", ClientRole::Writer).await?;
         for delay in (0..600).step_by(60) {
             let transaction = here.begin().await?;
             let fact = format!("<urn:delay> <urn:is> {delay}");
@@ -481,7 +434,7 @@ fn a_repeated_commit_has_the_outcome_of_the_first() {
                 "after {delay} ms: {first:?}, {repeated:?}, {last:?}"
             );
             ensure!(first.is_ok() || first == Err(Some(Code::NoTransaction)), "{first:?}");
-            ensure!(holds(&here, &fact).await? == first.is_ok(), "after {delay} ms: {first:?}");
+            ensure!(here.holds(&fact).await? == first.is_ok(), "after {delay} ms: {first:?}");
             outcomes.insert(first.is_ok());
         }
         ensure!(outcomes.len() == 2, "all outcomes are {outcomes:?}");
@@ -495,12 +448,12 @@ fn a_repeated_commit_has_the_outcome_of_the_first() {
             cluster.kill_node(node, Loss::Nothing).await;
         }
         ensure!(here.resume_transaction(committed_key).commit().await? == version);
-        fails_with(
+        refused_with(
             here.resume_transaction(lost_key.clone()).query("ASK {}").await,
             Code::NoTransaction,
         )?;
-        fails_with(here.resume_transaction(lost_key).commit().await, Code::NoTransaction)?;
-        ensure!(!holds(&here, "<urn:lost> ?p ?o").await?);
+        refused_with(here.resume_transaction(lost_key).commit().await, Code::NoTransaction)?;
+        ensure!(!here.holds("<urn:lost> ?p ?o").await?);
         Ok(())
     });
 }

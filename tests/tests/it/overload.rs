@@ -3,23 +3,25 @@
 //! beyond its limits at once, with a retry delay, and retries succeed.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, LOADS_IN_FLIGHT, Position};
-use beam_testbed::eventually;
-use beam_tests::{SimCluster, discover, with_large_stack};
-use beam_wire::command::{Builder, Command};
+use beam_client::{Client, ClientError, LOADS_IN_FLIGHT, Position};
+use beam_tests::layouts::logs_and_va;
+use beam_tests::{
+    ClientExt, PATIENCE, SimCluster, eventually, inserting, iri, ms, seconds, simulate,
+};
+use beam_wire::command::Command;
 use beam_wire::env::Env;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiTransact};
 use beam_wire::message::request::{ApiEvaluate, QueryBody};
-use beam_wire::quic::{CallOptions, Lane, Peer};
+use beam_wire::quic::{CallOptions, Peer};
 use beam_wire::{CallError, ClientRole, Code, Role, Term, TransactionId, Version};
 use futures::future::join_all;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The window in which transaction ids are remembered, in entries. Small, so that a slow writer
 /// would exceed it.
 const WINDOW: u64 = 2000;
@@ -28,10 +30,10 @@ const WRITERS: u64 = 24;
 /// Bytes of incompressible text in each transaction.
 const LETTERS: usize = 12_000;
 /// Duration of the load.
-const LOAD: Duration = Duration::from_secs(25);
+const LOAD: Duration = seconds(25);
 /// Limit for a `Latest` read: the lag at which writes are refused, plus entries in flight and the
 /// round trip to the log.
-const LATEST_MAX: Duration = Duration::from_secs(8);
+const LATEST_MAX: Duration = seconds(8);
 
 #[derive(Default)]
 struct Load {
@@ -43,22 +45,19 @@ struct Load {
 #[test]
 #[ignore = ".ci/long large"]
 fn a_sustained_write_load_starves_no_reader_and_expires_no_transaction_id() {
-    with_large_stack(|| SimWorld::run(21, load_without_end));
+    simulate(21, load_without_end);
 }
 
 async fn load_without_end(world: SimWorld) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| {
-        topology.verdicts.slots_log2 = 12;
+    let mut cluster = SimCluster::start_with(world, |topology| {
         topology.verdicts.window = WINDOW;
     })
     .await?;
     let env = cluster.env();
-    let clients = cluster.clients(PATIENCE).await?;
+    let clients = cluster.clients().await?;
     let here = cluster.topology.datacenters[0].clone();
     let reader = clients[&here].clone();
-    let writer = cluster
-        .client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, PATIENCE)
-        .await?;
+    let writer = cluster.client_in(&here, ClientRole::Writer).await?.within(PATIENCE);
     slow_views_down(&cluster);
 
     let load = Arc::new(Load::default());
@@ -92,21 +91,17 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
     let written = load.written.load(Relaxed);
     println!("{written} written; {reads} reads, the longest took {longest:?}");
     ensure!(longest <= LATEST_MAX, "a read of Latest took {longest:?}");
-    ensure!(longest > Duration::from_secs(2), "the views kept up: the load was too small");
+    ensure!(longest > seconds(2), "the views kept up: the load was too small");
     ensure!(written > WRITERS, "nothing was written");
 
-    let found = reader
-        .query_all("SELECT (COUNT(*) AS ?n) { <urn:load> <urn:p> ?o }", Position::Latest)
-        .await?;
-    let count = found.rows.first().and_then(|row| row[0].clone()).context("a count")?;
-    let Term::Literal { lexical, .. } = &count else { anyhow::bail!("{count:?} is no number") };
-    ensure!(*lexical == written.to_string(), "{lexical} facts exist, {written} were acknowledged");
+    let count = reader.count("<urn:load> <urn:p> ?o").await?;
+    ensure!(count as u64 == written, "{count} facts exist, {written} were acknowledged");
     Ok(())
 }
 
 /// Makes all links from log nodes to views slower than the writes, so that no replica is current.
 fn slow_views_down(cluster: &SimCluster) {
-    let slow = Link { loss: 0.15, ..Link::of(Duration::from_millis(8)) };
+    let slow = Link { loss: 0.15, ..Link::of(ms(8)) };
     for log in cluster.topology.nodes_with(Role::Log) {
         for view in cluster.topology.nodes_with(Role::View) {
             cluster.world.net().set_link(log.bind(), view.bind(), slow);
@@ -117,25 +112,21 @@ fn slow_views_down(cluster: &SimCluster) {
 #[test]
 #[ignore = ".ci/long large"]
 fn a_load_that_waits_for_the_views_sends_each_batch_once() {
-    with_large_stack(|| SimWorld::run(22, load_with_slow_views));
+    simulate(22, load_with_slow_views);
 }
 
 async fn load_with_slow_views(world: SimWorld) -> Result<()> {
     const BATCHES: u64 = 600;
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
-    let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
+    let mut cluster = SimCluster::start(world).await?;
+    let (env, clients) = (cluster.env(), cluster.clients().await?);
     let client = &clients[&cluster.topology.datacenters[0]];
     let before = client.update("INSERT DATA { <urn:load> <urn:p> 0 }").await?.version;
     slow_views_down(&cluster);
 
     let batch = |_| {
-        let (mut builder, iri) = (Builder::new(), |text: &str| Term::Iri(text.into()));
-        let letters: String =
-            (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
-        builder
-            .insert([iri("urn:load"), iri("urn:p"), Term::string(letters)], None)
-            .map(|()| builder)
+        let letters =
+            String::from_iter((0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())));
+        Ok::<_, ClientError>(inserting([iri("urn:load"), iri("urn:p"), Term::string(letters)]))
     };
     let (mut last, mut longest) = (env.now(), Duration::ZERO);
     let note_pause =
@@ -144,11 +135,8 @@ async fn load_with_slow_views(world: SimWorld) -> Result<()> {
         .load(futures::stream::iter((0..BATCHES).map(batch)), LOADS_IN_FLIGHT, note_pause)
         .await?;
 
-    ensure!(
-        longest > Duration::from_millis(300),
-        "the views kept up: the longest pause was {longest:?}"
-    );
-    let after = client.query_all("ASK {}", Position::Latest).await?.version;
+    ensure!(longest > ms(300), "the views kept up: the longest pause was {longest:?}");
+    let after = client.latest().await?;
     assert_eq!((loaded.transactions, after.index.0 - before.index.0), (BATCHES, BATCHES));
     Ok(())
 }
@@ -179,7 +167,7 @@ const WAITING: usize = 3;
 /// Simultaneous requests.
 const AT_ONCE: usize = 32;
 /// A refusal must be faster than any acknowledged write: the nearest quorum is 60 ms away.
-const REFUSED_WITHIN: Duration = Duration::from_millis(20);
+const REFUSED_WITHIN: Duration = ms(20);
 /// The shortest retry delay that may be suggested.
 const HINT_MIN_MS: u32 = 100;
 
@@ -201,21 +189,17 @@ struct Outcomes {
 
 impl ApiNode {
     async fn open(world: SimWorld) -> Result<ApiNode> {
-        let mut cluster = SimCluster::start(world, 0.0, |topology| {
-            topology.verdicts.slots_log2 = 12;
+        let mut cluster = SimCluster::start_with(world, |topology| {
+            logs_and_va(topology);
             topology.query.writes = Some(WRITES as u32);
             topology.query.running = Some(RUNNING as u32);
             topology.query.waiting = Some(WAITING as u32);
         })
         .await?;
         let env = cluster.env();
-        let here = cluster.topology.datacenters[0].clone();
-        let client = cluster.clients(PATIENCE).await?[&here].clone();
+        let client = cluster.writer().await?;
         let version = client.update("INSERT DATA { <urn:api> <urn:p> 0 }").await?.version;
-        let (peers, directory, _) = cluster.nodes(&here)?;
-        let api = client.api_load().await?.0;
-        let target = discover(&directory, Role::Api, |node| node.node == api).await?;
-        let peer = peers.peer(&target, Lane::Calls).await?;
+        let peer = cluster.operator().await?.peer("api-va").await?;
         // Establishes the connection.
         peer.ask(&ApiLoad, env.now() + PATIENCE).await?;
         Ok(ApiNode { env, cluster, client, peer, version })
@@ -223,6 +207,16 @@ impl ApiNode {
 
     async fn load(&self) -> Result<ApiLoadReply> {
         Ok(self.peer.ask(&ApiLoad, self.env.now() + PATIENCE).await?)
+    }
+
+    /// Sends one blind write, once.
+    async fn write(&self, object: Term, timeout: Duration) -> Result<(), CallError> {
+        let facts = inserting([iri("urn:api"), iri("urn:p"), object]);
+        let Version { epoch, index } = self.version;
+        let id = TransactionId::new(index, self.env.random_u128());
+        let command = Command::Transact(facts.build(epoch, id, index, Vec::new())).encode();
+        let request = ApiTransact { command, wait: false };
+        self.peer.ask(&request, self.env.now() + timeout).await.map(drop)
     }
 
     /// One query.
@@ -274,27 +268,13 @@ impl ApiNode {
 
 #[test]
 fn an_api_node_limits_concurrent_transactions() {
-    with_large_stack(|| SimWorld::run(22, too_many_transactions));
+    simulate(22, too_many_transactions);
 }
 
 async fn too_many_transactions(world: SimWorld) -> Result<()> {
     let api = &ApiNode::open(world).await?;
-    let outcomes = api
-        .send_all(|number| {
-            let Version { epoch, index } = api.version;
-            let mut facts = Builder::new();
-            let iri = |text: &str| Term::Iri(text.to_owned());
-            let fact = [iri("urn:api"), iri("urn:p"), Term::string(format!("{number}"))];
-            let added = facts.insert(fact, None);
-            let id = TransactionId::new(index, api.env.random_u128());
-            let command = Command::Transact(facts.build(epoch, id, index, Vec::new())).encode();
-            async move {
-                added.map_err(|error| CallError::never(Code::Invalid, error.to_string()))?;
-                let request = ApiTransact { command, wait: false };
-                api.peer.ask(&request, api.env.now() + PATIENCE).await.map(drop)
-            }
-        })
-        .await?;
+    let outcomes =
+        api.send_all(|number| api.write(Term::string(number.to_string()), PATIENCE)).await?;
     ensure!(
         outcomes.accepted == WRITES,
         "{} of {AT_ONCE} transactions were accepted",
@@ -303,34 +283,23 @@ async fn too_many_transactions(world: SimWorld) -> Result<()> {
 
     // Clients retry after the suggested delay, and all succeed.
     let many = (0..AT_ONCE).map(|number| {
-        let client = api.client.clone();
-        async move {
-            let mut facts = Builder::new();
-            let iri = |text: &str| Term::Iri(text.to_owned());
-            facts.insert(
-                [iri("urn:program"), iri("urn:p"), Term::string(format!("{number}"))],
-                None,
-            )?;
-            anyhow::Ok(client.write(facts).await?)
-        }
+        api.client.insert([iri("urn:program"), iri("urn:p"), Term::string(number.to_string())])
     });
     let refused = api.load().await?.refused;
     for written in join_all(many).await {
         written?;
     }
     ensure!(api.load().await?.refused > refused, "no request was refused: the load was too small");
-    let there = |subject: &str| format!("SELECT ?o {{ <urn:{subject}> <urn:p> ?o }}");
-    let rows = |answer: beam_client::QueryResult| answer.rows.len();
-    let here = rows(api.client.query_all(&there("api"), Position::Latest).await?);
+    let here = api.client.count("<urn:api> <urn:p> ?o").await?;
     ensure!(here == 1 + WRITES, "{here} facts exist, {WRITES} were acknowledged");
-    let here = rows(api.client.query_all(&there("program"), Position::Latest).await?);
+    let here = api.client.count("<urn:program> <urn:p> ?o").await?;
     ensure!(here == AT_ONCE, "{here} of {AT_ONCE} facts exist");
     Ok(())
 }
 
 #[test]
 fn an_api_node_limits_running_and_queued_queries() {
-    with_large_stack(|| SimWorld::run(23, too_many_queries));
+    simulate(23, too_many_queries);
 }
 
 async fn too_many_queries(world: SimWorld) -> Result<()> {
@@ -357,30 +326,27 @@ async fn too_many_queries(world: SimWorld) -> Result<()> {
 /// ones.
 #[test]
 fn queries_that_wait_for_lagging_views_do_not_block_others() {
-    with_large_stack(|| SimWorld::run(24, views_behind));
+    simulate(24, views_behind);
 }
 
 async fn views_behind(world: SimWorld) -> Result<()> {
     let api = &ApiNode::open(world).await?;
-    let addresses =
-        |role| api.cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>();
-    let net = api.cluster.world.net();
-    net.part(&addresses(Role::Log), &addresses(Role::View));
+    api.cluster.part_roles(Role::Log, Role::View);
     api.client.update("INSERT DATA { <urn:api> <urn:p> 1 }").await?;
     let latest = join_all((0..AT_ONCE).map(|_| async {
         api.ask(Position::Latest).await?;
         Ok::<_, CallError>(api.env.now())
     }));
     let recent = async {
-        api.env.sleep(Duration::from_secs(1)).await;
+        api.env.sleep(seconds(1)).await;
         for _ in 0..20 {
             let asked = api.env.now();
             api.ask(Position::Recent).await.context("a Recent read")?;
             let took = api.env.now() - asked;
-            ensure!(took < Duration::from_millis(100), "a Recent read took {took:?}");
-            api.env.sleep(Duration::from_millis(50)).await;
+            ensure!(took < ms(100), "a Recent read took {took:?}");
+            api.env.sleep(ms(50)).await;
         }
-        net.heal();
+        api.cluster.heal();
         anyhow::Ok(api.env.now())
     };
     let (latest, healed) = futures::join!(latest, recent);
@@ -400,21 +366,18 @@ async fn views_behind(world: SimWorld) -> Result<()> {
 /// The SDK repeats a refused write, so only a direct call shows when the api node refuses it.
 #[test]
 fn a_writer_waits_for_lagging_views_until_shortly_before_its_deadline() {
-    with_large_stack(|| SimWorld::run(23, write_while_views_lag));
+    simulate(23, write_while_views_lag);
 }
 
 async fn write_while_views_lag(world: SimWorld) -> Result<()> {
     let api = ApiNode::open(world).await?;
-    let net = api.cluster.world.net();
-    let addresses =
-        |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.bind()));
-    net.part(&addresses(Role::Log), &addresses(Role::View));
-    write_within(&api, PATIENCE).await.context("the entry that the views miss")?;
-    api.env.sleep(Duration::from_secs(5)).await;
+    api.cluster.part_roles(Role::Log, Role::View);
+    api.write(iri("urn:o"), PATIENCE).await.context("the entry that the views miss")?;
+    api.env.sleep(seconds(5)).await;
 
     let began = api.env.now();
     let error =
-        write_within(&api, Duration::from_secs(3)).await.err().context("the write was accepted")?;
+        api.write(iri("urn:o"), seconds(3)).await.err().context("the write was accepted")?;
     let waited = api.env.now() - began;
     ensure!(
         error.code == Code::Overloaded && error.message.contains("Write more slowly"),
@@ -423,21 +386,9 @@ async fn write_while_views_lag(world: SimWorld) -> Result<()> {
     ensure!((2400..2700).contains(&waited.as_millis()), "the refusal came after {waited:?}");
 
     let healing = async {
-        api.env.sleep(Duration::from_secs(1)).await;
-        net.heal();
+        api.env.sleep(seconds(1)).await;
+        api.cluster.heal();
     };
-    let (written, ()) = futures::future::join(write_within(&api, PATIENCE), healing).await;
+    let (written, ()) = futures::future::join(api.write(iri("urn:o"), PATIENCE), healing).await;
     written.context("a write during which the views catch up")
-}
-
-/// Sends one blind write, once.
-async fn write_within(api: &ApiNode, timeout: Duration) -> Result<(), CallError> {
-    let mut facts = Builder::new();
-    let fact = ["urn:api", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.to_owned()));
-    facts.insert(fact, None).expect("the terms are valid");
-
-    let Version { epoch, index } = api.version;
-    let id = TransactionId::new(index, api.env.random_u128());
-    let command = Command::Transact(facts.build(epoch, id, index, Vec::new())).encode();
-    api.peer.ask(&ApiTransact { command, wait: false }, api.env.now() + timeout).await.map(drop)
 }

@@ -1,20 +1,19 @@
 //! Followers of RDF Patch on a simulated cluster.
 
 use anyhow::{Result, ensure};
-use beam_client::{Client, Position};
+use beam_client::Client;
 use beam_disk::sim::Loss;
 use beam_load::patch::{AtEnd, Event, Files, Follower, Nodes, Source};
 use beam_load::{Observer, Start};
 use beam_rdf::read::patch::Checks;
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_tests::layouts::one_view_each;
+use beam_tests::{ClientExt, PATIENCE, SimCluster, ms, seeds, simulate};
 use beam_wire::env::Env;
-use beam_wire::env::sim::{SimWorld, seeds};
+use beam_wire::env::sim::SimWorld;
 use futures::future::try_join;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-const PATIENCE: Duration = seconds(60);
 const PATCHES: usize = 16;
 
 struct Silent;
@@ -54,16 +53,15 @@ async fn consume(client: &Client, round: usize) -> Result<()> {
 #[test]
 fn two_followers_that_are_killed_at_any_time_apply_each_patch_once() {
     for seed in seeds(0..2) {
-        with_large_stack(move || SimWorld::run(seed, killed_followers));
+        simulate(seed, killed_followers);
     }
 }
 
 async fn killed_followers(world: SimWorld) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster = SimCluster::start_with(world, one_view_each).await?;
     let env = cluster.env();
     let datacenters = cluster.topology.datacenters.clone();
-    let clients = cluster.clients_everywhere(PATIENCE).await?;
+    let clients = cluster.clients_everywhere().await?;
     let (one, other) = (&clients[&datacenters[1]], &clients[&datacenters[2]]);
     let directory = tempfile::tempdir()?;
     let file = directory.path().join("orders.rdfp");
@@ -87,7 +85,7 @@ async fn killed_followers(world: SimWorld) -> Result<()> {
     follow(&env, other, &file, AtEnd::Stop).await?;
     consume(one, PATCHES).await?;
 
-    let rows = async |query| anyhow::Ok(one.query_all(query, Position::Latest).await?.rows.len());
+    let rows = async |query| anyhow::Ok(one.rows(query).await?.len());
     assert_eq!(
         rows("SELECT DISTINCT ?s { ?s <urn:round> ?round }").await?,
         PATCHES,

@@ -3,16 +3,15 @@
 
 use crate::patches::follow;
 use anyhow::{Context, Result, bail, ensure};
-use beam_client::{Builder, Client, ClientError, LoadError, Position, Term, Version};
+use beam_client::{Builder, Client, ClientError, LoadError, Term, Version};
 use beam_disk::sim::{Loss, SimDisk};
 use beam_load::patch::AtEnd;
-use beam_testbed::{name, partition};
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_tests::layouts::{logs_and, one_datacenter};
+use beam_tests::{ClientExt, SimCluster, inserting, name, partition, seconds, simulate};
+use beam_wire::Role;
 use beam_wire::env::Env;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Place;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Role};
 use futures::channel::mpsc::{self, UnboundedSender};
 use futures::{FutureExt, TryStreamExt};
 use std::ops::Range;
@@ -32,7 +31,8 @@ enum Growth {
     UntilTruncated,
 }
 
-struct Site {
+/// A cluster whose log is put back under a job.
+struct JobCluster {
     cluster: SimCluster,
     env: Env,
     /// The client of the job.
@@ -40,26 +40,21 @@ struct Site {
     stranger: Client,
 }
 
-fn story(test: impl AsyncFnOnce(&mut Site) -> Result<()> + Send + 'static) {
+fn story(test: impl AsyncFnOnce(&mut JobCluster) -> Result<()>) {
     let two_nodes = |topology: &mut Topology| {
-        topology.verdicts.slots_log2 = 12;
+        one_datacenter(topology);
+        logs_and(topology, &["api-va"]);
         topology.view.checkpoint = Some(CHECKPOINT);
-        topology.nodes.retain(|node| [NODE, "api-va"].contains(&node.name.as_str()));
-        topology.datacenters.truncate(1);
-        topology.links.clear();
         topology.nodes[0].roles = [Role::Log, Role::View].into();
         topology.nodes[0].serves = partition(1, 1);
     };
-    with_large_stack(move || {
-        SimWorld::run(1, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, two_nodes).await?;
-            let (home, all) = (name("va"), [name("va")]);
-            let client = cluster.client_within(&home, &all, ClientRole::Writer, PATIENCE).await?;
-            let stranger = cluster.client_within(&home, &all, ClientRole::Admin, PATIENCE).await?;
-            let mut site = Site { env: cluster.env(), cluster, client, stranger };
-            site.write(1).await?;
-            test(&mut site).await
-        })
+    simulate(1, async |world| {
+        let mut cluster = SimCluster::start_with(world, two_nodes).await?;
+        let client = cluster.writer().await?.within(PATIENCE);
+        let stranger = cluster.admin().await?.within(PATIENCE);
+        let mut story = JobCluster { env: cluster.env(), cluster, client, stranger };
+        story.write(1).await?;
+        test(&mut story).await
     });
 }
 
@@ -67,36 +62,29 @@ fn fact(predicate: &str, number: u64) -> [Term; 3] {
     [format!("urn:s:{number}"), format!("urn:{predicate}"), "urn:o".into()].map(Term::Iri)
 }
 
-fn batch(predicate: &str, number: u64) -> Result<Builder, ClientError> {
-    let mut facts = Builder::new();
-    facts.insert(fact(predicate, number), None)?;
-    Ok(facts)
-}
-
 /// Gives a load the batches with these numbers.
 fn send(input: &UnboundedSender<Result<Builder, ClientError>>, numbers: Range<u64>) -> Result<()> {
     for number in numbers {
-        input.unbounded_send(batch("job", number))?;
+        input.unbounded_send(Ok(inserting(fact("job", number))))?;
     }
     Ok(())
 }
 
-impl Site {
+impl JobCluster {
     /// Writes some transactions that do not belong to the job, and returns the latest version.
     async fn write(&self, count: u64) -> Result<Version> {
         for _ in 0..count {
-            self.stranger.write(batch("other", self.env.random_u64())?).await?;
+            self.stranger.insert(fact("other", self.env.random_u64())).await?;
         }
-        Ok(self.stranger.query_all("ASK {}", Position::Latest).await?.version)
+        Ok(self.stranger.latest().await?)
     }
 
     async fn facts_of_job(&self) -> Result<usize> {
-        let found = self.stranger.query_all("SELECT ?s { ?s <urn:job> ?o }", Position::Latest);
-        Ok(found.await?.rows.len())
+        self.stranger.count("?s <urn:job> ?o").await
     }
 
-    fn snapshot(&self) -> Result<SimDisk> {
-        Ok(self.cluster.disk(&name(NODE)).context("it has a log")?.copy())
+    fn snapshot(&self) -> SimDisk {
+        self.cluster.log_disk(NODE).copy()
     }
 
     async fn put_back(&mut self, snapshot: SimDisk, growth: Growth) -> Result<()> {
@@ -112,7 +100,7 @@ impl Site {
             ensure!(after.epoch == before.epoch);
         }
         if growth == Growth::UntilTruncated {
-            self.cluster.truncate_log(&self.stranger, CHECKPOINT, PATIENCE).await?;
+            self.cluster.truncate_log(&self.stranger, CHECKPOINT).await?;
         }
         Ok(())
     }
@@ -138,16 +126,16 @@ fn a_load_fails_whether_it_has_more_to_send_or_not() {
         (Growth::PastLostEntries, 1),
         (Growth::UntilTruncated, 1),
     ] {
-        story(async move |site| {
-            let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+        story(async move |story| {
+            let (client, (input, batches)) = (story.client.clone(), mpsc::unbounded());
             let mut load = pin!(client.load(batches, 4, |_| {}));
             send(&input, 0..1)?;
-            site.run(&mut load).await?;
-            let snapshot = site.snapshot()?;
+            story.run(&mut load).await?;
+            let snapshot = story.snapshot();
             send(&input, 1..6)?;
-            site.run(&mut load).await?;
+            story.run(&mut load).await?;
 
-            site.put_back(snapshot, growth).await?;
+            story.put_back(snapshot, growth).await?;
             send(&input, 6..6 + further)?;
             drop(input);
             let loaded = load.await;
@@ -160,18 +148,18 @@ fn a_load_fails_whether_it_has_more_to_send_or_not() {
 /// The log completes the place of the lost transaction with a stranger's entry.
 #[test]
 fn a_load_fails_if_a_transaction_is_lost_before_its_place_is_known() {
-    story(async |site| {
-        let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+    story(async |story| {
+        let (client, (input, batches)) = (story.client.clone(), mpsc::unbounded());
         let mut load = pin!(client.load(batches, 4, |_| {}));
         send(&input, 0..1)?;
-        site.run(&mut load).await?;
-        let snapshot = site.snapshot()?;
+        story.run(&mut load).await?;
+        let snapshot = story.snapshot();
         send(&input, 1..2)?;
         ensure!(load.as_mut().now_or_never().is_none());
-        site.env.sleep(seconds(1)).await;
-        ensure!(site.facts_of_job().await? == 2);
+        story.env.sleep(seconds(1)).await;
+        ensure!(story.facts_of_job().await? == 2);
 
-        site.put_back(snapshot, Growth::PastLostEntries).await?;
+        story.put_back(snapshot, Growth::PastLostEntries).await?;
         drop(input);
         let loaded = load.await;
         ensure!(is_loss(&loaded), "{loaded:?}");
@@ -182,18 +170,18 @@ fn a_load_fails_if_a_transaction_is_lost_before_its_place_is_known() {
 #[test]
 fn a_load_goes_on_if_the_earlier_state_has_all_its_transactions() {
     for growth in [Growth::None, Growth::UntilTruncated] {
-        story(async move |site| {
-            let (client, (input, batches)) = (site.client.clone(), mpsc::unbounded());
+        story(async move |story| {
+            let (client, (input, batches)) = (story.client.clone(), mpsc::unbounded());
             let mut load = pin!(client.load(batches, 4, |_| {}));
             send(&input, 0..3)?;
-            site.run(&mut load).await?;
-            let snapshot = site.snapshot()?;
-            site.write(5).await?;
+            story.run(&mut load).await?;
+            let snapshot = story.snapshot();
+            story.write(5).await?;
 
-            site.put_back(snapshot, growth).await?;
+            story.put_back(snapshot, growth).await?;
             send(&input, 3..4)?;
             drop(input);
-            ensure!(load.await?.facts == 4 && site.facts_of_job().await? == 4);
+            ensure!(load.await?.facts == 4 && story.facts_of_job().await? == 4);
             Ok(())
         });
     }
@@ -203,37 +191,37 @@ fn a_load_goes_on_if_the_earlier_state_has_all_its_transactions() {
 /// find a part of its own there.
 #[test]
 fn a_large_transaction_fails_if_later_parts_get_the_indexes_of_lost_ones() {
-    story(async |site| {
-        let snapshot = site.snapshot()?;
-        let before_parts = site.write(10).await?;
-        let mut bulk = site.client.bulk().await?;
+    story(async |story| {
+        let snapshot = story.snapshot();
+        let before_parts = story.write(10).await?;
+        let mut bulk = story.client.bulk().await?;
         // With so many on their way, a transaction waits, and sends them all.
         for number in 0..4 {
             bulk.insert(fact("job", number), None).await?;
             bulk.flush().await?;
         }
-        site.env.sleep(seconds(1)).await;
+        story.env.sleep(seconds(1)).await;
 
-        site.put_back(snapshot, Growth::None).await?;
-        let missing = before_parts.index.0 - site.write(0).await?.index.0;
-        ensure!(site.write(missing).await? == before_parts);
+        story.put_back(snapshot, Growth::None).await?;
+        let missing = before_parts.index.0 - story.write(0).await?.index.0;
+        ensure!(story.write(missing).await? == before_parts);
         for number in 4..8 {
             bulk.insert(fact("job", number), None).await?;
             bulk.flush().await?;
         }
         let committed = bulk.commit().await;
         ensure!(matches!(committed, Err(ClientError::EpochChanged { .. })), "{committed:?}");
-        ensure!(site.facts_of_job().await? == 0);
+        ensure!(story.facts_of_job().await? == 0);
         Ok(())
     });
 }
 
 #[test]
 fn the_source_of_a_copy_fails_if_its_version_has_become_another() {
-    story(async |site| {
-        let snapshot = site.snapshot()?;
-        let facts = site.client.facts(site.write(5).await?).await?;
-        site.put_back(snapshot, Growth::PastLostEntries).await?;
+    story(async |story| {
+        let snapshot = story.snapshot();
+        let facts = story.client.facts(story.write(5).await?).await?;
+        story.put_back(snapshot, Growth::PastLostEntries).await?;
         match facts.try_collect::<Vec<_>>().await {
             Err(ClientError::EpochChanged { .. }) => Ok(()),
             other => bail!("{other:?}"),
@@ -243,18 +231,18 @@ fn the_source_of_a_copy_fails_if_its_version_has_become_another() {
 
 #[test]
 fn the_proof_of_an_export_waits_for_a_log_node_that_comes_back() {
-    story(async |site| {
-        let (client, node) = (site.client.clone(), name(NODE));
-        let snapshot = site.snapshot()?;
-        let place = client.prove_place(Place::of(site.write(5).await?)).await?;
-        site.cluster.kill_node(&node, Loss::Unsynced).await;
+    story(async |story| {
+        let (client, node) = (story.client.clone(), name(NODE));
+        let snapshot = story.snapshot();
+        let place = client.prove_place(Place::of(story.write(5).await?)).await?;
+        story.cluster.kill_node(&node, Loss::Unsynced).await;
         client.confirm_place(place).await.context("readers outlast the log")?;
 
         let returning = async {
-            site.env.sleep(seconds(1)).await;
-            site.cluster.set_disk(&node, snapshot);
-            site.cluster.wipe_view(&node)?;
-            site.cluster.start_node(&node).await
+            story.env.sleep(seconds(1)).await;
+            story.cluster.set_disk(&node, snapshot);
+            story.cluster.wipe_view(&node)?;
+            story.cluster.start_node(&node).await
         };
         let (proved, returned) = futures::join!(client.confirm_place(place), returning);
         returned?;
@@ -265,25 +253,25 @@ fn the_proof_of_an_export_waits_for_a_log_node_that_comes_back() {
 
 #[test]
 fn a_follower_applies_lost_patches_again() {
-    story(async |site| {
+    story(async |story| {
         let directory = tempfile::tempdir()?;
         let file = directory.path().join("job.rdfp");
         let patch = |number| format!("TX .\nA <urn:s:{number}> <urn:job> <urn:o> .\nTC .\n");
         let grow_to = |count| std::fs::write(&file, String::from_iter((0..count).map(patch)));
-        let (env, client) = (site.env.clone(), site.client.clone());
+        let (env, client) = (story.env.clone(), story.client.clone());
         let mut follower = pin!(follow(&env, &client, &file, AtEnd::Wait));
         grow_to(1)?;
-        site.run(&mut follower).await?;
-        let snapshot = site.snapshot()?;
+        story.run(&mut follower).await?;
+        let snapshot = story.snapshot();
         grow_to(2)?;
-        site.run(&mut follower).await?;
-        ensure!(site.facts_of_job().await? == 2);
+        story.run(&mut follower).await?;
+        ensure!(story.facts_of_job().await? == 2);
 
-        site.put_back(snapshot, Growth::PastLostEntries).await?;
-        ensure!(site.facts_of_job().await? == 1);
+        story.put_back(snapshot, Growth::PastLostEntries).await?;
+        ensure!(story.facts_of_job().await? == 1);
         grow_to(3)?;
-        site.run(&mut follower).await?;
-        ensure!(site.facts_of_job().await? == 3);
+        story.run(&mut follower).await?;
+        ensure!(story.facts_of_job().await? == 3);
         Ok(())
     });
 }

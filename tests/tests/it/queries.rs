@@ -4,17 +4,18 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Scope, Statement};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::{logs_and_va, one_replica, unpartitioned};
+use beam_tests::{SimCluster, amount, ms, name, seconds, simulate};
+use beam_wire::Role;
 use beam_wire::env::Sizes;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::query::{ApiQueries, QueryRecord};
-use beam_wire::quic::{CallOptions, Lane};
+use beam_wire::quic::CallOptions;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Name, Range, Role};
 use std::collections::HashSet;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(300);
+const PATIENCE: Duration = seconds(300);
 const SUBJECTS: usize = 80;
 /// 20 MB, which is more than a connection holds.
 const PAIRS: &str = "SELECT * { ?a <urn:says> ?x . ?b <urn:says> ?y }";
@@ -23,46 +24,37 @@ const ENDLESS: &str = "SELECT ?x { ?a <urn:says> ?x . ?b ?c ?d . ?e ?f ?g . ?h ?
 
 #[test]
 fn whole_queries_survive_their_view_and_end_when_told() {
-    with_large_stack(|| SimWorld::run(1, |world| story(world, true)));
+    simulate(1, async |world| story(world, true).await);
 }
 
 #[test]
 fn queries_in_pieces_survive_their_views_and_end_when_told() {
-    with_large_stack(|| SimWorld::run(2, |world| story(world, false)));
+    simulate(2, async |world| story(world, false).await);
 }
 
 #[test]
 fn a_traversal_takes_fewer_round_trips_than_it_has_steps_and_survives_its_views() {
-    with_large_stack(|| SimWorld::run(3, traversal));
+    simulate(3, traversal);
 }
 
 #[test]
 fn the_memory_limit_of_a_query_binds_its_filters_in_the_views() {
-    with_large_stack(|| SimWorld::run(4, filter_in_a_piece));
+    simulate(4, filter_in_a_piece);
 }
 
 #[test]
 fn groups_that_views_finish_survive_the_loss_of_a_view_at_any_time() {
-    with_large_stack(|| SimWorld::run(5, |world| groups_in_views(world.with_sizes(Sizes::tiny()))));
+    simulate(5, async |world| groups_in_views(world.with_sizes(Sizes::tiny())).await);
 }
 
 async fn groups_in_views(world: SimWorld) -> Result<()> {
-    let change = |topology: &mut Topology| {
-        topology.verdicts.slots_log2 = 12;
-        topology
-            .nodes
-            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
-    };
-    let mut cluster = SimCluster::start(world, 0.0, change).await?;
-    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
-    cluster.clients(PATIENCE).await?;
-    let client = cluster
-        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
-        .await?;
+    let mut cluster = SimCluster::start_with(world, one_replica).await?;
+    let env = cluster.env();
+    let client = cluster.writer().await?.within(PATIENCE);
     let facts: String =
         (0..300).map(|i| format!("<urn:{i}> <urn:knows> <urn:{}> . ", i / 3)).collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
 
     let query = "SELECT ?c (COUNT(DISTINCT ?a) AS ?n) { ?a <urn:knows> ?c . ?c <urn:knows> ?b } \
                  GROUP BY ?c";
@@ -72,16 +64,11 @@ async fn groups_in_views(world: SimWorld) -> Result<()> {
         client.query_all(query, Position::Recent).await?.rows.into_iter().collect();
     ensure!(expected.len() == 100);
 
-    let (api, view) = (Name::new("api-va")?, Name::new("view-va-1a")?);
-    let address = |name| cluster.topology.node(name).map(|node| node.bind()).context("a node");
-    cluster.world.net().set_link(
-        address(&api)?,
-        address(&view)?,
-        Link::of(Duration::from_millis(5)),
-    );
-    for delay in [0, 3, 8, 12, 20, 40] {
+    let view = name("view-va-1a");
+    cluster.set_link("api-va", &view, Link::of(ms(5)));
+    for delay in amount(vec![3, 12, 20], vec![0, 3, 8, 12, 20, 40]) {
         let losing = async {
-            env.sleep(Duration::from_millis(delay)).await;
+            env.sleep(ms(delay)).await;
             cluster.kill_node(&view, Loss::Nothing).await;
         };
         let (result, ()) = futures::join!(client.query_all(query, Position::Recent), losing);
@@ -92,22 +79,18 @@ async fn groups_in_views(world: SimWorld) -> Result<()> {
         );
 
         cluster.start_node(&view).await?;
-        env.sleep(Duration::from_secs(30)).await;
+        env.sleep(seconds(30)).await;
     }
     Ok(())
 }
 
 async fn filter_in_a_piece(world: SimWorld) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
-    let home = cluster.topology.datacenters[0].clone();
-    cluster.clients(PATIENCE).await?;
-    let client = cluster
-        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
-        .await?;
+    let mut cluster = SimCluster::start_with(world, logs_and_va).await?;
+
+    let client = cluster.writer().await?.within(PATIENCE);
     let text = "a".repeat(1000);
     client.update(&format!("INSERT DATA {{ <urn:s> <urn:says> '{text}' }}")).await?;
-    cluster.env().sleep(Duration::from_secs(2)).await;
+    cluster.sleep(seconds(2)).await;
 
     // The function makes 10 MB, and the filter leaves no row for the api node.
     let query = format!(
@@ -126,18 +109,14 @@ async fn filter_in_a_piece(world: SimWorld) -> Result<()> {
 
 async fn traversal(world: SimWorld) -> Result<()> {
     const LINKS: usize = 24;
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
-    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
-    cluster.clients(PATIENCE).await?;
-    let client = cluster
-        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
-        .await?;
+    let mut cluster = SimCluster::start(world).await?;
+    let env = cluster.env();
+    let client = cluster.writer().await?.within(PATIENCE);
     let facts: String = (0..LINKS)
         .map(|i| format!("<urn:{i}> <urn:next> <urn:{}> ; <urn:is> {i} . ", i + 1))
         .collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
 
     let query = "SELECT ?n { <urn:0> <urn:next>+ ?node . ?node <urn:is> ?n }";
     for plan in [
@@ -158,55 +137,42 @@ async fn traversal(world: SimWorld) -> Result<()> {
         "{plan:?}"
     );
 
-    for view in cluster.topology.clone().nodes_in(&home).filter(|node| node.has_role(Role::View)) {
-        cluster.kill_node(&view.name, Loss::Nothing).await;
-    }
+    cluster.kill_nodes(&cluster.names_with(Role::View, "va"), Loss::Nothing).await;
     ensure!(client.query_all(query, Position::Recent).await?.rows.len() == LINKS - 1);
     Ok(())
 }
 
 async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
     let change = |topology: &mut Topology| {
-        topology.verdicts.slots_log2 = 12;
-        topology
-            .nodes
-            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
-        topology
-            .nodes
-            .iter_mut()
-            .flat_map(|node| &mut node.serves)
-            .filter(|_| is_whole)
-            .for_each(|served| served.range = Range::ALL);
+        one_replica(topology);
+        if is_whole {
+            unpartitioned(topology);
+        }
     };
-    let mut cluster = SimCluster::start(world, 0.0, change).await?;
-    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
-    cluster.clients(PATIENCE).await?;
-    let client = cluster
-        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
-        .await?;
+    let mut cluster = SimCluster::start_with(world, change).await?;
+    let env = cluster.env();
+    let client = cluster.writer().await?.within(PATIENCE);
     let facts: String = (0..SUBJECTS)
         .map(|i| format!("<urn:{i}> <urn:says> '{i:01600}' ; <urn:is> {i} . "))
         .collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
     check_plans(&client, is_whole).await?;
 
     // A reader that pauses holds up no other query, and its own ends when it leaves.
     let paused = client.query(ENDLESS, Position::Recent).await?;
-    env.sleep(Duration::from_secs(1)).await;
+    env.sleep(seconds(1)).await;
     ensure!(
         client.query_all("SELECT * { <urn:1> ?p ?o }", Position::Recent).await?.rows.len() == 2
     );
     drop(paused);
     let mut cancelled = client.query(ENDLESS, Position::Recent).await?;
-    let listed = queries(&mut cluster, &home, None).await?;
+    let listed = queries(&mut cluster, None).await?;
     let with = |outcome| {
         listed.iter().find(|query| query.sparql == ENDLESS && query.outcome.as_deref() == outcome)
     };
     ensure!(with(Some("abandoned")).is_some(), "{listed:?}");
-    ensure!(
-        queries(&mut cluster, &home, Some(with(None).context("it runs")?.id)).await?.len() == 1
-    );
+    ensure!(queries(&mut cluster, Some(with(None).context("it runs")?.id)).await?.len() == 1);
     let error = loop {
         match cancelled.next().await {
             Ok(row) => ensure!(row.is_some(), "a cancelled result seems complete"),
@@ -217,9 +183,7 @@ async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
 
     // All views of the datacenter fail within a result, and its facts are deleted.
     let answer = client.query(PAIRS, Position::Recent).await?;
-    for view in cluster.topology.clone().nodes_in(&home).filter(|node| node.has_role(Role::View)) {
-        cluster.kill_node(&view.name, Loss::Nothing).await;
-    }
+    cluster.kill_nodes(&cluster.names_with(Role::View, "va"), Loss::Nothing).await;
     client.update("CLEAR DEFAULT").await?;
     let rows = answer.all().await?.rows;
     ensure!(
@@ -251,15 +215,11 @@ async fn check_plans(client: &Client, is_whole: bool) -> Result<()> {
 }
 
 /// The queries of all api nodes.
-async fn queries(
-    cluster: &mut SimCluster,
-    home: &Name,
-    cancel: Option<u64>,
-) -> Result<Vec<QueryRecord>> {
-    let ((peers, directory, _), mut all) = (cluster.nodes(home)?, Vec::new());
-    directory.ready(&cluster.env(), PATIENCE).await?;
-    for api in directory.nodes_everywhere(Role::Api) {
-        let peer = peers.peer(&api.target(), Lane::Calls).await?;
+async fn queries(cluster: &mut SimCluster, cancel: Option<u64>) -> Result<Vec<QueryRecord>> {
+    let operator = cluster.operator().await?;
+    let mut all = Vec::new();
+    for api in cluster.names(Role::Api) {
+        let peer = operator.peer(api).await?;
         let mut replies = peer.call(&ApiQueries { cancel }, CallOptions { deadline: None }).await?;
         while let Some(query) = replies.next().await? {
             all.push(query);

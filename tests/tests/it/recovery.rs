@@ -2,20 +2,18 @@
 //! is unchanged; sessions that have seen lost entries get an error.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Builder, Client, ClientError, Committed, Transaction};
+use beam_client::{Client, ClientError, Committed, Transaction};
 use beam_disk::sim::Loss;
-use beam_testbed::eventually;
+use beam_tests::layouts::one_replica;
 use beam_tests::recover::recover;
-use beam_tests::{SimCluster, with_large_stack};
-use beam_wire::env::sim::SimWorld;
+use beam_tests::{PATIENCE, SimCluster, eventually, inserting, iri, ms, seconds, simulate};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::api::Shape;
-use beam_wire::{Epoch, Position, Role, Term, Version};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use beam_wire::{Epoch, Position, Term, Version};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Writes that are lost.
 const LOST: usize = 20;
 /// An update that is retried after the recovery.
@@ -43,9 +41,8 @@ impl Slow {
             async move {
                 let kept = tx.query("ASK { <urn:kept> <urn:is> 1 }").await?.boolean() == Some(true);
                 while !go_on.load(Relaxed) {
-                    clock.sleep(Duration::from_millis(100)).await;
+                    clock.sleep(ms(100)).await;
                 }
-                let iri = |text: &str| Term::Iri(text.to_owned());
                 tx.insert([iri("urn:slow"), iri("urn:is"), Term::string("done")], None)?;
                 Ok::<_, ClientError>(kept)
             }
@@ -67,28 +64,22 @@ impl Slow {
 
 #[test]
 fn views_and_clients_continue_in_the_new_epoch() {
-    with_large_stack(story);
-}
-
-fn story() -> Result<()> {
-    SimWorld::run(7, |world| async move {
-        let mut cluster =
-            SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14)
-                .await?;
+    simulate(7, async |world| {
+        let mut cluster = SimCluster::start_with(world.clone(), one_replica).await?;
         let env = cluster.env();
         let datacenters = cluster.topology.datacenters.clone();
-        let clients = cluster.clients(PATIENCE).await?;
+        let clients = cluster.clients().await?;
         let home = &datacenters[0];
         let (near, far) = (&clients[home], &clients[&datacenters[1]]);
         let session = near.session();
         session.update("INSERT DATA { <urn:kept> <urn:is> 1 }").await?;
         let kept = session.seen().context("the version of its own write")?;
         ensure!(kept.epoch == Epoch(1));
-        env.sleep(Duration::from_secs(2)).await;
+        env.sleep(seconds(2)).await;
 
         let recovered = Arc::new(AtomicBool::new(false));
         let slow = Slow::begin(&env, near.within(2 * PATIENCE), recovered.clone());
-        env.sleep(Duration::from_secs(1)).await;
+        env.sleep(seconds(1)).await;
 
         // The datacenter that will be left is cut off, and misses a write. Then the others are
         // lost.
@@ -105,7 +96,7 @@ fn story() -> Result<()> {
         for datacenter in &datacenters[1..] {
             cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
         }
-        env.sleep(Duration::from_secs(15)).await;
+        env.sleep(seconds(15)).await;
         world.net().heal();
         ensure!(
             near.update("INSERT DATA { <urn:no> <urn:is> 0 }").await.is_err(),
@@ -158,23 +149,14 @@ fn story() -> Result<()> {
         let resumed = near.session_from(lost);
         let decided = resumed.transaction(async |tx| tx.query("ASK {}").await.map(drop)).await;
         ensure!(matches!(decided, Err(ClientError::EpochChanged { .. })), "{decided:?}");
-        let mut facts = Builder::new();
-        facts.insert(
-            ["urn:after", "urn:is", "urn:written"].map(|text| Term::Iri(text.to_owned())),
-            None,
-        )?;
-        resumed.write(facts).await?;
+        resumed.write(inserting(["urn:after", "urn:is", "urn:written"].map(iri))).await?;
         ensure!(matches!(resumed.query_all("ASK {}").await, Err(ClientError::EpochChanged { .. })));
 
         // An id that was created at a lost entry is refused until the log reaches that index again.
         // Then it commits once.
         let error = near.update_as(lost_id, LATE).await.err().context("an error for the id")?;
         ensure!(matches!(error, ClientError::BornAhead { .. }) && error.is_retryable(), "{error}");
-        let mut facts = Builder::new();
-        facts.insert(
-            ["urn:late", "urn:is", "urn:wrong"].map(|text| Term::Iri(text.to_owned())),
-            None,
-        )?;
+        let facts = inserting(["urn:late", "urn:is", "urn:wrong"].map(iri));
         let error = near.transact(facts.build(epoch, lost_id, written.index, vec![]), false).await;
         ensure!(matches!(error, Err(ClientError::EpochChanged { .. })), "{error:?}");
         let mut refused = 0;
@@ -190,21 +172,13 @@ fn story() -> Result<()> {
         );
 
         // The lost log nodes return. They are refused, and their entries stay invisible.
-        for node in cluster
-            .topology
-            .clone()
-            .nodes
-            .iter()
-            .filter(|n| n.datacenter != *home && n.has_role(Role::Log))
-        {
-            cluster.start_node(&node.name).await?;
-        }
-        env.sleep(Duration::from_secs(5)).await;
+        cluster.start_nodes(&["log-or", "log-ie"]).await?;
+        env.sleep(seconds(5)).await;
         near.update("INSERT DATA { <urn:newer> <urn:is> 4 }")
             .await
             .context("a write after the recovery")?;
         ensure!(value(near, "lost", Position::Latest).await?.is_empty(), "a lost entry is visible");
         recover(&mut cluster, home, PATIENCE).await.context("archiving the old logs")?;
         Ok(())
-    })
+    });
 }

@@ -2,38 +2,31 @@
 //! sent it again.
 
 use anyhow::{Context, Result, bail, ensure};
-use beam_client::{Builder, Client, ClientError, Effect, Term, batches};
+use beam_client::{Client, ClientError, Effect, Term, batches};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
 use beam_server::local::checks;
-use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_tests::layouts::one_view_each;
+use beam_tests::{PATIENCE, SimCluster, inserting, iri, ms, name, seconds, seeds, simulate};
 use beam_wire::command::Command;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Entry;
-use beam_wire::{LogIndex, Name, Role, Version};
+use beam_wire::{ClientRole, LogIndex, Role, Version};
 use futures::{future, stream};
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const ROUTES: [&str; 6] = ["write", "update", "counted", "keyed", "transaction", "load"];
 
 fn fact(subject: &str) -> [Term; 3] {
-    [Term::Iri(subject.into()), Term::Iri("urn:p".into()), Term::Iri("urn:o".into())]
-}
-
-fn inserting(subject: &str) -> Result<Builder> {
-    let mut facts = Builder::new();
-    facts.insert(fact(subject), None)?;
-    Ok(facts)
+    [subject, "urn:p", "urn:o"].map(iri)
 }
 
 /// Inserts a new fact, and returns the version that the answer names.
 async fn insert(client: &Client, route: &str, subject: &str) -> Result<Version> {
     let sparql = format!("INSERT DATA {{ <{subject}> <urn:p> <urn:o> }}");
     Ok(match route {
-        "write" => client.write(inserting(subject)?).await?,
+        "write" => client.write(inserting(fact(subject))).await?,
         "update" => client.update(&sparql).await?.version,
         "counted" => {
             let (outcome, effect) = client.update_counted(&sparql).await?;
@@ -49,7 +42,7 @@ async fn insert(client: &Client, route: &str, subject: &str) -> Result<Version> 
         }
         "load" => {
             // Its calls time out during a fault, and it repeats them.
-            let client = client.within(Duration::from_millis(300));
+            let client = client.within(ms(300));
             let facts = stream::iter([Ok::<_, ClientError>((fact(subject), None))]);
             client.load(batches(facts, 1), 1, |_| ()).await?.version.context("a version")?
         }
@@ -79,15 +72,14 @@ async fn copies(log: &RemoteLog, end: LogIndex) -> Result<BTreeMap<String, Vec<L
 #[test]
 fn a_retried_write_names_the_version_at_which_it_took_effect() {
     for seed in seeds(200..201) {
-        with_large_stack(move || SimWorld::run(seed, retry));
+        simulate(seed, retry);
     }
 }
 
 async fn retry(world: SimWorld) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
-    let (env, home) = (cluster.env(), Name::new("or")?);
-    let client = cluster.clients_everywhere(PATIENCE).await?.remove(&home).context("a client")?;
+    let mut cluster = SimCluster::start_with(world, one_view_each).await?;
+    let (env, home) = (cluster.env(), name("or"));
+    let client = cluster.clients_everywhere().await?.remove(&home).context("a client")?;
     let log = cluster.log(&home)?;
     let mut answers = Vec::new();
     // The SDK sends again, then the api node, then the log node.
@@ -95,12 +87,11 @@ async fn retry(world: SimWorld) -> Result<()> {
         let datacenter =
             if lost == "leader" { checks::leader_datacenter(&client).await? } else { home.clone() };
         let role = if lost == "api" { Role::Api } else { Role::Log };
-        let nodes = cluster.topology.nodes_in(&datacenter).filter(|node| node.has_role(role));
-        let nodes: Vec<Name> = nodes.map(|node| node.name.clone()).collect();
+        let nodes = cluster.names_with(role, &datacenter);
         let is_over = Cell::new(false);
         let writers = (0..3 * ROUTES.len()).map(async |writer| {
             let (route, mut answers) = (ROUTES[writer % ROUTES.len()], Vec::new());
-            env.sleep(Duration::from_millis(7 * writer as u64)).await;
+            env.sleep(ms(7 * writer as u64)).await;
             while !is_over.get() {
                 let subject = format!("urn:{lost}:{route}:{writer}:{}", answers.len());
                 answers.push((insert(&client, route, &subject).await?, subject));
@@ -108,10 +99,8 @@ async fn retry(world: SimWorld) -> Result<()> {
             anyhow::Ok(answers)
         });
         let fault = async {
-            env.sleep(Duration::from_millis(400)).await;
-            for node in &nodes {
-                cluster.kill_node(node, Loss::Unsynced).await;
-            }
+            env.sleep(ms(400)).await;
+            cluster.kill_nodes(&nodes, Loss::Unsynced).await;
             is_over.set(true);
         };
         let (written, ()) = future::join(future::try_join_all(writers), fault).await;
@@ -119,8 +108,8 @@ async fn retry(world: SimWorld) -> Result<()> {
         cluster.return_datacenter(&datacenter).await?;
         // Clients and api nodes return to their own datacenter.
         for _ in 0..8 {
-            env.sleep(Duration::from_secs(5)).await;
-            client.write(inserting("urn:idle")?).await?;
+            env.sleep(seconds(5)).await;
+            client.write(inserting(fact("urn:idle"))).await?;
         }
     }
     let copies = copies(&log, log.tail(true, env.now() + PATIENCE).await?.index).await?;
@@ -136,12 +125,11 @@ async fn retry(world: SimWorld) -> Result<()> {
 
     // The program itself repeats a transaction.
     let (at, id) = client.new_id().await?;
-    let transact = inserting("urn:twice")?.build(at.epoch, id, at.index, Vec::new());
+    let transact = inserting(fact("urn:twice")).build(at.epoch, id, at.index, Vec::new());
     let first = client.transact(transact.clone(), false).await?.version;
     ensure!(client.transact(transact.clone(), false).await?.version == first);
     // And so does another process.
-    let other =
-        cluster.client(&home, std::slice::from_ref(&home), beam_wire::ClientRole::Writer).await?;
+    let other = cluster.client_in(&home, ClientRole::Writer).await?;
     ensure!(other.transact(transact, false).await?.version == first);
     Ok(())
 }

@@ -5,16 +5,16 @@ use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Position, QueryResult, Version};
 use beam_disk::sim::Loss;
 use beam_server::local::checks;
-use beam_tests::{SimCluster, all_finished, seeds, with_large_stack};
+use beam_tests::layouts::{one_partition, one_replica, standard};
+use beam_tests::{SimCluster, all_finished, amount, ms, seconds, seeds, simulate};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::{ClientRole, Name, Term};
+use beam_wire::{ClientRole, Name, Role, Term};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Queries that leave the order of their results open, wholly or in part.
 const QUESTIONS: &[&str] = &[
@@ -64,42 +64,38 @@ async fn exactly(client: &Client, question: &str, at: Version) -> Result<QueryRe
 /// from other replicas: always the same rows in the same order, with the same blank nodes.
 #[test]
 fn an_exact_version_always_gives_identical_answers() {
-    with_large_stack(|| {
-        SimWorld::run(11, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
-                    .await?;
-            let clients = cluster.clients(PATIENCE).await?;
-            let near = clients.values().next().context("a client")?;
-            let at = grow(near, 0, 40).await?;
-            let mut expected = Vec::new();
-            for question in QUESTIONS {
-                let answer = exactly(near, question, at).await?;
-                ensure!(
-                    !answer.rows.is_empty() || !answer.triples.is_empty(),
-                    "{question} returned nothing"
-                );
-                expected.push(answer);
-            }
-            let same = async |when: &str, clients: &BTreeMap<Name, Client>| {
-                for (place, client) in clients {
-                    for (question, expected) in QUESTIONS.iter().zip(&expected) {
-                        let answer = exactly(client, question, at).await?;
-                        ensure!(
-                            answer == *expected,
-                            "{when}, in {place}: {question}\n{answer:#?}\nexpected\n{expected:#?}"
-                        );
-                    }
+    simulate(11, async |world| {
+        let mut cluster = SimCluster::start_lossy(world, 0.001, standard).await?;
+        let clients = cluster.clients().await?;
+        let near = clients.values().next().context("a client")?;
+        let at = grow(near, 0, 40).await?;
+        let mut expected = Vec::new();
+        for question in QUESTIONS {
+            let answer = exactly(near, question, at).await?;
+            ensure!(
+                !answer.rows.is_empty() || !answer.triples.is_empty(),
+                "{question} returned nothing"
+            );
+            expected.push(answer);
+        }
+        let same = async |when: &str, clients: &BTreeMap<Name, Client>| {
+            for (place, client) in clients {
+                for (question, expected) in QUESTIONS.iter().zip(&expected) {
+                    let answer = exactly(client, question, at).await?;
+                    ensure!(
+                        answer == *expected,
+                        "{when}, in {place}: {question}\n{answer:#?}\nexpected\n{expected:#?}"
+                    );
                 }
-                anyhow::Ok(())
-            };
-            same("as the newest version", &clients).await?;
-            // Deletes some of the facts: views must tell the versions apart.
-            grow(near, 40, 45).await?;
-            same("as an old version", &clients).await?;
-            cluster.kill_node(&Name::new("view-va-1a")?, Loss::Nothing).await;
-            same("from another replica", &clients).await
-        })
+            }
+            anyhow::Ok(())
+        };
+        same("as the newest version", &clients).await?;
+        // Deletes some of the facts: views must tell the versions apart.
+        grow(near, 40, 45).await?;
+        same("as an old version", &clients).await?;
+        cluster.kill_node("view-va-1a", Loss::Nothing).await;
+        same("from another replica", &clients).await
     });
 }
 
@@ -107,58 +103,42 @@ fn an_exact_version_always_gives_identical_answers() {
 /// connections time out.
 #[test]
 fn clients_fail_over_within_seconds_when_their_datacenter_is_lost() {
-    with_large_stack(|| {
-        SimWorld::run(31, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
-                    .await?;
-            let env = cluster.env();
-            let clients = cluster.clients(PATIENCE).await?;
-            let datacenters = cluster.topology.datacenters.clone();
-            // Not the leader's datacenter: an election would add its own delay.
-            let led = checks::leader_datacenter(&clients[&datacenters[0]]).await?;
-            let (lost, home) =
-                match datacenters.iter().position(|d| *d == led).context("it is a datacenter")? {
-                    0 => (&datacenters[1], &datacenters[2]),
-                    _ => (&datacenters[0], &datacenters[1]),
-                };
-            let mut order = datacenters.clone();
-            order.sort_by_key(|d| d != lost);
-            let client = cluster.client(home, &order, ClientRole::Writer).await?;
-            for _ in 0..20 {
-                client.query_all("ASK { ?s ?p ?o }", Position::Recent).await?;
-                client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await?;
-            }
-            cluster.lose_datacenter(lost, Loss::Unsynced).await;
-            let (mut read, mut wrote) = (Vec::new(), Vec::new());
-            for number in 0..20 {
-                let began = env.now();
-                client.query_all("ASK { ?s ?p ?o }", Position::Recent).await?;
-                read.push(env.now() - began);
-                let began = env.now();
-                client.update(&format!("INSERT DATA {{ <urn:b> <urn:is> {number} }}")).await?;
-                wrote.push(env.now() - began);
-            }
-            println!("reads took {read:?}\nwrites took {wrote:?}");
-            let slowest = |times: &[Duration]| times.iter().max().copied().unwrap_or_default();
-            ensure!(
-                slowest(&read) < Duration::from_millis(1500),
-                "a read took {:?}",
-                slowest(&read)
-            );
-            ensure!(
-                slowest(&wrote) < Duration::from_millis(2500),
-                "a write took {:?}",
-                slowest(&wrote)
-            );
-            let slow = read
-                .iter()
-                .chain(&wrote)
-                .filter(|took| **took > Duration::from_millis(600))
-                .count();
-            ensure!(slow <= 1, "{slow} calls took more than 600 ms");
-            Ok(())
-        })
+    simulate(31, async |world| {
+        let mut cluster = SimCluster::start_lossy(world, 0.001, one_replica).await?;
+        let env = cluster.env();
+        let clients = cluster.clients().await?;
+        let datacenters = cluster.topology.datacenters.clone();
+        // Not the leader's datacenter: an election would add its own delay.
+        let led = checks::leader_datacenter(&clients[&datacenters[0]]).await?;
+        let (lost, home) =
+            match datacenters.iter().position(|d| *d == led).context("it is a datacenter")? {
+                0 => (&datacenters[1], &datacenters[2]),
+                _ => (&datacenters[0], &datacenters[1]),
+            };
+        let mut order = datacenters.clone();
+        order.sort_by_key(|d| d != lost);
+        let client = cluster.client(home, &order, ClientRole::Writer).await?;
+        for _ in 0..20 {
+            client.query_all("ASK { ?s ?p ?o }", Position::Recent).await?;
+            client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await?;
+        }
+        cluster.lose_datacenter(lost, Loss::Unsynced).await;
+        let (mut read, mut wrote) = (Vec::new(), Vec::new());
+        for number in 0..20 {
+            let began = env.now();
+            client.query_all("ASK { ?s ?p ?o }", Position::Recent).await?;
+            read.push(env.now() - began);
+            let began = env.now();
+            client.update(&format!("INSERT DATA {{ <urn:b> <urn:is> {number} }}")).await?;
+            wrote.push(env.now() - began);
+        }
+        println!("reads took {read:?}\nwrites took {wrote:?}");
+        let slowest = |times: &[Duration]| times.iter().max().copied().unwrap_or_default();
+        ensure!(slowest(&read) < ms(1500), "a read took {:?}", slowest(&read));
+        ensure!(slowest(&wrote) < ms(2500), "a write took {:?}", slowest(&wrote));
+        let slow = read.iter().chain(&wrote).filter(|took| **took > ms(600)).count();
+        ensure!(slow <= 1, "{slow} calls took more than 600 ms");
+        Ok(())
     });
 }
 
@@ -173,75 +153,68 @@ struct Traveller {
 #[test]
 fn a_session_never_goes_back_in_any_datacenter() {
     for seed in seeds(20..21) {
-        with_large_stack(move || travel(seed));
+        simulate(seed, travel);
     }
 }
 
-fn travel(seed: u64) -> Result<()> {
-    SimWorld::run(seed, |world| async move {
-        let mut cluster =
-            SimCluster::start(world, 0.002, |topology| topology.verdicts.slots_log2 = 14).await?;
-        let env = cluster.env();
-        let clients: Arc<Vec<Client>> =
-            Arc::new(cluster.clients(PATIENCE).await?.into_values().collect());
-        let stop = Arc::new(AtomicBool::new(false));
-        let (answers, failed) =
-            (Arc::new(AtomicU64::new(0)), Arc::new(std::sync::Mutex::new(Vec::<String>::new())));
-        let mut tasks = Vec::new();
-        for _ in 0..4 {
-            let (env, clients, stop) = (env.clone(), clients.clone(), stop.clone());
-            let (answers, failed) = (answers.clone(), failed.clone());
-            let travelling = async move {
-                let mut traveller = Traveller { seen: None, counted: 0 };
-                while !stop.load(Relaxed) {
-                    let client = &clients[env.random_below(clients.len())];
-                    match step(&env, client, &mut traveller).await {
-                        Ok(answered) => drop(answers.fetch_add(u64::from(answered), Relaxed)),
-                        Err(wrong) => {
-                            return failed.lock().expect("not poisoned").push(wrong.to_string());
-                        }
+async fn travel(world: SimWorld) -> Result<()> {
+    let mut cluster = SimCluster::start_lossy(world, 0.002, one_partition).await?;
+    let env = cluster.env();
+    let clients: Arc<Vec<Client>> = Arc::new(cluster.clients().await?.into_values().collect());
+    let stop = Arc::new(AtomicBool::new(false));
+    let (answers, failed) =
+        (Arc::new(AtomicU64::new(0)), Arc::new(std::sync::Mutex::new(Vec::<String>::new())));
+    let mut tasks = Vec::new();
+    for _ in 0..4 {
+        let (env, clients, stop) = (env.clone(), clients.clone(), stop.clone());
+        let (answers, failed) = (answers.clone(), failed.clone());
+        let travelling = async move {
+            let mut traveller = Traveller { seen: None, counted: 0 };
+            while !stop.load(Relaxed) {
+                let client = &clients[env.random_below(clients.len())];
+                match step(&env, client, &mut traveller).await {
+                    Ok(answered) => drop(answers.fetch_add(u64::from(answered), Relaxed)),
+                    Err(wrong) => {
+                        return failed.lock().expect("not poisoned").push(wrong.to_string());
                     }
                 }
-            };
-            tasks.push(cluster.env().tasks().serve("traveller", travelling));
-        }
-        let datacenters = cluster.topology.datacenters.clone();
-        for round in 0..6 {
-            env.sleep(Duration::from_millis(700)).await;
-            let victim = &datacenters[env.random_below(datacenters.len())];
-            match round % 3 {
-                0 => {
-                    cluster.cut_off(victim);
-                    env.sleep(Duration::from_millis(2500)).await;
-                    cluster.world.net().heal();
-                }
-                1 => {
-                    cluster.lose_datacenter(victim, Loss::Unsynced).await;
-                    env.sleep(Duration::from_millis(1500)).await;
-                    cluster.return_datacenter(victim).await?;
-                }
-                _ => {
-                    let views: Vec<Name> =
-                        cluster.topology.nodes_in(victim).map(|n| n.name.clone()).collect();
-                    let views: Vec<Name> =
-                        views.into_iter().filter(|n| n.as_str().starts_with("view")).collect();
-                    let view = &views[env.random_below(views.len())];
-                    cluster.kill_node(view, Loss::Nothing).await;
-                    env.sleep(Duration::from_millis(500)).await;
-                    cluster.start_node(view).await?;
-                }
+            }
+        };
+        tasks.push(cluster.env().tasks().serve("traveller", travelling));
+    }
+    let datacenters = cluster.topology.datacenters.clone();
+    for round in 0..amount(3, 6) {
+        env.sleep(ms(700)).await;
+        let victim = &datacenters[env.random_below(datacenters.len())];
+        match round % 3 {
+            0 => {
+                cluster.cut_off(victim);
+                env.sleep(ms(2500)).await;
+                cluster.heal();
+            }
+            1 => {
+                cluster.lose_datacenter(victim, Loss::Unsynced).await;
+                env.sleep(ms(1500)).await;
+                cluster.return_datacenter(victim).await?;
+            }
+            _ => {
+                let views = cluster.names_with(Role::View, victim);
+                let view = &views[env.random_below(views.len())];
+                cluster.kill_node(view, Loss::Nothing).await;
+                env.sleep(ms(500)).await;
+                cluster.start_node(view).await?;
             }
         }
-        env.sleep(Duration::from_secs(3)).await;
-        stop.store(true, Relaxed);
-        all_finished(&tasks).await?;
-        let failed = failed.lock().expect("not poisoned");
-        ensure!(failed.is_empty(), "{failed:?}");
-        let answers = answers.load(Relaxed);
-        println!("{answers} answers");
-        ensure!(answers > 100, "only {answers} answers");
-        Ok(())
-    })
+    }
+    env.sleep(seconds(3)).await;
+    stop.store(true, Relaxed);
+    all_finished(&tasks).await?;
+    let failed = failed.lock().expect("not poisoned");
+    ensure!(failed.is_empty(), "{failed:?}");
+    let answers = answers.load(Relaxed);
+    println!("{answers} answers");
+    ensure!(answers > 100, "only {answers} answers");
+    Ok(())
 }
 
 /// The answer, or none if the call failed with a retryable error, as it may during faults.

@@ -4,30 +4,26 @@
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
 use beam_client::{Client, Position, Scope, Statement};
-use beam_control::verify::verify;
-use beam_disk::sim::Loss;
 use beam_fanout::snapshot::Wanted;
 use beam_load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::quads::{QuadFormat, Quads};
 use beam_rdf::read::Options;
-use beam_remote::view::RemoteViews;
-use beam_server::local::checks::until_serving;
 use beam_testbed::SIZES_OF_REQUESTS;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::one_datacenter;
+use beam_tests::{ClientExt, PATIENCE, SimCluster, iri, name, seconds, simulate};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::GraphPattern;
 use beam_wire::topology::Topology;
-use beam_wire::{Name, Range, Term, TermId};
+use beam_wire::{Range, Term, TermId};
 use std::time::Duration;
 
 /// These need replicas that hold everything, as in `node/tests/queries/split.rs`.
 const SIZES_OF_SPLITS: [Size; 2] = [Size::SplitWork, Size::SplitBytes];
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// After this time without writes, views have done their background work.
-const REST: Duration = Duration::from_secs(10);
+const REST: Duration = seconds(10);
 /// Entries between two verdict checkpoints, and versions that stay readable.
 const RETAINED: u64 = 20;
 /// The nodes of a binary tree, which are also linked as a chain. Each has a text of 1,200 bytes.
@@ -35,7 +31,7 @@ const NODES: usize = 255;
 
 #[test]
 fn every_size_is_crossed() {
-    with_large_stack(|| SimWorld::run(1, story));
+    simulate(1, story);
 }
 
 async fn story(world: SimWorld) -> Result<()> {
@@ -46,11 +42,10 @@ async fn story(world: SimWorld) -> Result<()> {
     // cut.
     let sizes = sizes.with(Size::MergedIds, 400).with(Size::NumberedIds, 400);
     let sizes = sizes.with(Size::CutRows, 100).with(Size::LoadLayers, 2);
-    let mut cluster =
-        SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
+    let mut cluster = SimCluster::start_with(world.with_sizes(sizes.clone()), small).await?;
     let env = cluster.env();
-    let clients = cluster.clients(PATIENCE).await?;
-    let (home, client) = clients.first_key_value().context("a client")?;
+    let clients = cluster.clients().await?;
+    let (_, client) = clients.first_key_value().context("a client")?;
 
     let mut facts = Vec::new();
     for node in 1..=NODES {
@@ -71,32 +66,24 @@ async fn story(world: SimWorld) -> Result<()> {
 
     // Without the beginning of the log, one view copies the image of its twin, and a view with
     // other ranges copies rows.
-    cluster.truncate_log(client, RETAINED, PATIENCE).await?;
-    let mut view = cluster.topology.node(&Name::new("view-va-1a")?).context("a view")?.clone();
-    cluster.kill_node(&view.name, Loss::Nothing).await;
-    cluster.wipe_view(&view.name)?;
-    cluster.start_node(&view.name).await?;
-    view.name = Name::new("view-va-third")?;
+    cluster.truncate_log(client, RETAINED).await?;
+    let mut view = cluster.node("view-va-1a");
+    cluster.restart_wiped(&view.name).await?;
+    view.name = name("view-va-third");
     view.serves.iter_mut().for_each(|served| served.range = Range::partition(1, 3));
-    cluster.join_node(view, 0.0).await?;
+    cluster.join_node(view).await?;
     env.sleep(REST).await;
-    until_serving(&env, &clients, PATIENCE).await?;
+    cluster.until_serving(&clients).await?;
 
-    let (peers, directory, _) = cluster.nodes(home)?;
-    let views = RemoteViews::start(&env, peers, directory, home.clone());
-    let report = verify(&env, &views, true, env.now() + PATIENCE).await;
-    ensure!(
-        report.all_agree()
-            && report.compared.len() == 5
-            && report.facts == Some(facts.len() as u64),
-        "{report:?}"
-    );
+    let operator = cluster.operator().await?;
+    let report = operator.ensure_views_agree(5).await?;
+    ensure!(report.facts == Some(facts.len() as u64), "{report:?}");
 
     let exported = async |at, graphs| {
         let wanted = Wanted { at, graphs, idle: PATIENCE };
         let (quads, _) = export(
             &env,
-            views.clone(),
+            operator.views().clone(),
             wanted,
             Quads::new(QuadFormat::NQuads, false, Vec::new()),
             drop,
@@ -139,11 +126,8 @@ async fn story(world: SimWorld) -> Result<()> {
 }
 
 /// A log node, an api node, and two replicas of each of two partitions.
-fn one_datacenter(topology: &mut Topology) {
-    topology.datacenters.truncate(1);
-    topology.links.clear();
-    topology.nodes.retain(|node| node.datacenter == topology.datacenters[0]);
-    topology.verdicts.slots_log2 = 12;
+fn small(topology: &mut Topology) {
+    one_datacenter(topology);
     topology.view.checkpoint = Some(RETAINED);
     topology.view.history = Some(RETAINED);
 }
@@ -180,11 +164,7 @@ async fn query(client: &Client) -> Result<()> {
         // Each has three facts, and node 3 also has two children.
         ("<urn:2> <urn:link> ?a . ?a ?p ?o", 31 * 3 + 2),
     ] {
-        let found = client
-            .query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest)
-            .await?
-            .rows
-            .len();
+        let found = client.rows(&format!("SELECT DISTINCT * {{ {pattern} }}")).await?.len();
         ensure!(found == rows, "{pattern} has {found} rows, not {rows}");
     }
     Ok(())
@@ -200,10 +180,7 @@ async fn spill(client: &Client) -> Result<()> {
     ] {
         let limited = Statement::new(query).scope(scope.clone());
         let rows = client.query_statement(&limited, Position::Latest).await?.all().await?.rows;
-        ensure!(
-            rows.len() == NODES && rows == client.query_all(query, Position::Latest).await?.rows,
-            "{query}"
-        );
+        ensure!(rows.len() == NODES && rows == client.rows(query).await?, "{query}");
     }
     Ok(())
 }
@@ -221,22 +198,20 @@ async fn churn(client: &Client) -> Result<()> {
              <urn:link> ?o FILTER(?s = <urn:2>) }",
         )
         .await?;
-    let copied =
-        client.query_all("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }", Position::Latest).await?;
-    ensure!(copied.rows.len() == 31 + 8, "the graph has {} facts", copied.rows.len());
+    let rows = client.rows("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }").await?;
+    ensure!(rows.len() == 31 + 8, "the graph has {} facts", rows.len());
     let mut filling = client.bulk().await?;
-    let iri = |text: &str| Term::Iri(text.to_owned());
     for part in 0..3 {
         for number in 0..8 {
             let fact =
-                [iri(&format!("urn:part:{part}")), iri("urn:has"), iri(&format!("urn:{number}"))];
+                [iri(format!("urn:part:{part}")), iri("urn:has"), iri(format!("urn:{number}"))];
             filling.insert(fact, Some(iri("urn:copy"))).await?;
         }
         filling.flush().await?;
     }
     filling.commit().await?;
     let mut clearing = client.bulk().await?;
-    clearing.clear_graph(Some(&Term::Iri("urn:copy".into())));
+    clearing.clear_graph(Some(&iri("urn:copy")));
     clearing.commit().await?;
     Ok(())
 }

@@ -8,32 +8,25 @@ use beam_control::coverage::ViewReport;
 use beam_control::truncation::{Retention, TruncateOptions, Truncation, decide};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
-use beam_server::local::checks;
-use beam_testbed::eventually;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::layouts::one_partition;
+use beam_tests::{PATIENCE, SimCluster, eventually, noise, seconds, simulate};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name, Role, Term, Version};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Api nodes check the log about every 30 s, so each has checked several times.
-const SEVERAL_CHECKS: Duration = Duration::from_secs(150);
+const SEVERAL_CHECKS: Duration = seconds(150);
 /// The size up to which the log is retained for missing views.
 const HOLD_BYTES: u64 = 6 << 20;
 
 /// Two views in each datacenter, each with all data. The log has small segments and short
 /// retention.
 fn small(topology: &mut Topology) {
-    topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().contains("-1"));
-    for served in topology.nodes.iter_mut().flat_map(|node| &mut node.serves) {
-        served.range = beam_wire::Range::ALL;
-    }
-    topology.verdicts.slots_log2 = 12;
+    one_partition(topology);
     topology.view.checkpoint = Some(8);
     topology.log.segment_mib = Some(1);
     topology.log.keep_entries = Some(4);
@@ -53,10 +46,7 @@ impl NumberedFacts {
     /// Writes `count` more facts.
     async fn more(&mut self, client: &Client, count: usize) -> Result<()> {
         for _ in 0..count {
-            let letter = |byte: &u8| char::from(b' ' + 16 + byte % 64);
-            let bytes = (0..TEXT / 64).map(|_| self.random.random::<64>()).collect::<Vec<_>>();
-            let text: String =
-                bytes.as_flattened().iter().map(letter).filter(|c| *c != '\\').collect();
+            let text = noise(self.random.random_u64(), TEXT);
             let number = self.facts.len();
             client
                 .update(&format!("INSERT DATA {{ <urn:{number}> <urn:says> \"{text}\" }}"))
@@ -123,14 +113,14 @@ async fn truncated_beyond(client: &Client, beyond: LogIndex) -> Result<LogIndex>
 #[test]
 #[ignore = ".ci/long large"]
 fn the_log_is_truncated_automatically_but_waits_for_missing_views() {
-    with_large_stack(|| SimWorld::run(11, story));
+    simulate(11, story);
 }
 
 async fn story(world: SimWorld) -> Result<()> {
     let mut written = NumberedFacts { facts: Vec::new(), random: world.env("texts") };
-    let mut cluster = SimCluster::start(world, 0.0, small).await?;
+    let mut cluster = SimCluster::start_with(world, small).await?;
     let env = cluster.env();
-    let clients = cluster.clients(PATIENCE).await?;
+    let clients = cluster.clients().await?;
     let topology = cluster.topology.clone();
     let [va, _, ie] = &topology.datacenters[..] else { anyhow::bail!("three datacenters") };
     let here = &clients[va];
@@ -140,13 +130,10 @@ async fn story(world: SimWorld) -> Result<()> {
     let first = truncated_beyond(here, LogIndex(0)).await.context("under load")?;
 
     // The views of one datacenter are lost: the log is retained for them, and the status says so.
-    let gone: Vec<Name> =
-        topology.nodes_in(ie).filter(|n| n.has_role(Role::View)).map(|n| n.name.clone()).collect();
-    for view in &gone {
-        cluster.kill_node(view, Loss::Nothing).await;
-    }
+    let gone = cluster.names_with(Role::View, ie);
+    cluster.kill_nodes(&gone, Loss::Nothing).await;
     // Api nodes may have checked just before the loss.
-    env.sleep(Duration::from_secs(20)).await;
+    env.sleep(seconds(20)).await;
     let waits_from = truncated_beyond(here, LogIndex(0)).await?;
     written.more(here, 16).await?;
     env.sleep(SEVERAL_CHECKS).await;
@@ -173,15 +160,11 @@ async fn story(world: SimWorld) -> Result<()> {
     written.check_content(&clients[ie]).await.context("in the datacenter without views")?;
 
     // They return while no replica has the truncated entries: they keep their data and wait.
-    let is_view = |n: &&beam_wire::topology::Node| n.has_role(Role::View) && n.datacenter != *ie;
-    let others: Vec<Name> = topology.nodes.iter().filter(is_view).map(|n| n.name.clone()).collect();
-    for view in &others {
-        cluster.kill_node(view, Loss::Nothing).await;
-    }
-    for view in &gone {
-        cluster.start_node(view).await?;
-    }
-    env.sleep(Duration::from_secs(30)).await;
+    let mut others = cluster.names(Role::View);
+    others.retain(|view| !gone.contains(view));
+    cluster.kill_nodes(&others, Loss::Nothing).await;
+    cluster.start_nodes(&gone).await?;
+    env.sleep(seconds(30)).await;
     let status = clients[ie].status().await?;
     let back: Vec<_> = status.views.iter().filter(|view| gone.contains(&view.node)).collect();
     ensure!(back.len() == gone.len(), "{} of {} views respond", back.len(), gone.len());
@@ -196,10 +179,8 @@ async fn story(world: SimWorld) -> Result<()> {
     }
 
     // With the other replicas running again, they bootstrap, and the log is truncated as before.
-    for view in &others {
-        cluster.start_node(view).await?;
-    }
-    checks::until_serving(&env, &clients, PATIENCE).await.context("after their return")?;
+    cluster.start_nodes(&others).await?;
+    cluster.until_serving(&clients).await.context("after their return")?;
     written.check_content(&clients[ie]).await.context("after their return")?;
     written.more(here, 24).await?;
     let last = truncated_beyond(here, beyond).await.context("with all views")?;
@@ -222,7 +203,7 @@ async fn story(world: SimWorld) -> Result<()> {
 }
 
 /// By then a dead connection has timed out, with all that was in flight.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECTION_TIMEOUT: Duration = seconds(10);
 
 /// A cluster whose log is truncated by an operator only, and whose views can be partitioned from
 /// it.
@@ -241,8 +222,8 @@ impl ManualTruncation {
             small(topology);
             (topology.log.keep_entries, topology.log.hold_bytes) = (None, None);
         };
-        let mut cluster = SimCluster::start(world, 0.0, change).await?;
-        let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
+        let mut cluster = SimCluster::start_with(world, change).await?;
+        let (env, clients) = (cluster.env(), cluster.clients().await?);
         let home = cluster.topology.datacenters[0].clone();
         let log = cluster.log(&home)?;
         let mut story = ManualTruncation { cluster, env, log, clients, written };
@@ -255,32 +236,10 @@ impl ManualTruncation {
         &self.clients[&self.cluster.topology.datacenters[0]]
     }
 
-    /// All nodes with a role.
-    fn all(&self, role: Role) -> Vec<Name> {
-        self.cluster.topology.nodes_with(role).map(|node| node.name.clone()).collect()
-    }
-
     /// Partitions two groups of nodes, and waits until their connections have timed out.
     async fn part(&self, these: &[Name], those: &[Name]) {
-        self.cluster.world.net().part(&self.addresses(these), &self.addresses(those));
+        self.cluster.part(these, those);
         self.env.sleep(CONNECTION_TIMEOUT).await;
-    }
-
-    /// Heals the partition.
-    fn join(&self, these: &[Name], those: &[Name]) {
-        for (a, b) in self
-            .addresses(these)
-            .into_iter()
-            .flat_map(|a| self.addresses(those).into_iter().map(move |b| (a, b)))
-        {
-            self.cluster.world.net().mend(a, b);
-            self.cluster.world.net().mend(b, a);
-        }
-    }
-
-    fn addresses(&self, names: &[Name]) -> Vec<SocketAddr> {
-        let node = |name| self.cluster.topology.node(name).expect("it is in the topology");
-        names.iter().map(|name| node(name).bind()).collect()
     }
 
     async fn tail(&self) -> Result<Version> {
@@ -315,8 +274,12 @@ impl ManualTruncation {
 
     /// Waits until all running views serve and have applied this entry.
     async fn until_all_have(&self, index: LogIndex) -> Result<()> {
-        let running =
-            self.all(Role::View).into_iter().filter(|view| self.cluster.is_running(view)).count();
+        let running = self
+            .cluster
+            .names(Role::View)
+            .into_iter()
+            .filter(|view| self.cluster.is_running(view))
+            .count();
         let have_it = |applied: &BTreeMap<Name, LogIndex>| {
             applied.values().filter(|at| **at >= index).count() == running
         };
@@ -331,27 +294,25 @@ impl ManualTruncation {
 /// entries, so no view may drop its data.
 #[test]
 fn lagging_views_keep_data_that_no_replica_has() {
-    with_large_stack(|| {
-        SimWorld::run(12, |world| async move {
-            let story = ManualTruncation::begin(world).await?;
-            let (views, logs) = (story.all(Role::View), story.all(Role::Log));
-            story.part(&views, &logs).await;
-            let had = story.applied().await?;
-            story.truncate(story.append().await?, &logs).await?;
-            story.join(&views, &logs);
+    simulate(12, async |world| {
+        let story = ManualTruncation::begin(world).await?;
+        let (views, logs) = (story.cluster.names(Role::View), story.cluster.names(Role::Log));
+        story.part(&views, &logs).await;
+        let had = story.applied().await?;
+        story.truncate(story.append().await?, &logs).await?;
+        story.cluster.join(&views, &logs);
 
-            story.env.sleep(PATIENCE).await;
-            let has = story.applied().await?;
-            ensure!(has == had && has.len() == views.len(), "before {had:?}, now {has:?}");
-            for (datacenter, client) in &story.clients {
-                story
-                    .written
-                    .check_content_at(client, Position::Recent)
-                    .await
-                    .with_context(|| datacenter.to_string())?;
-            }
-            Ok(())
-        })
+        story.env.sleep(PATIENCE).await;
+        let has = story.applied().await?;
+        ensure!(has == had && has.len() == views.len(), "before {had:?}, now {has:?}");
+        for (datacenter, client) in &story.clients {
+            story
+                .written
+                .check_content_at(client, Position::Recent)
+                .await
+                .with_context(|| datacenter.to_string())?;
+        }
+        Ok(())
     });
 }
 
@@ -359,29 +320,23 @@ fn lagging_views_keep_data_that_no_replica_has() {
 /// from one another.
 #[test]
 fn lagging_views_rebuild_from_the_current_replica() {
-    with_large_stack(|| {
-        SimWorld::run(13, |world| async move {
-            let mut story = ManualTruncation::begin(world).await?;
-            let (mut views, logs) = (story.all(Role::View), story.all(Role::Log));
-            views.retain(|view| view.as_str() != "view-or-1b");
-            story.part(&views, &logs).await;
-            story.truncate(story.append().await?, &logs).await?;
-            // So that its verdict checkpoint is within the remaining log.
-            let newest = story.append().await?;
-            story.join(&views, &logs);
+    simulate(13, async |world| {
+        let mut story = ManualTruncation::begin(world).await?;
+        let (mut views, logs) = (story.cluster.names(Role::View), story.cluster.names(Role::Log));
+        views.retain(|view| view.as_str() != "view-or-1b");
+        story.part(&views, &logs).await;
+        story.truncate(story.append().await?, &logs).await?;
+        // So that its verdict checkpoint is within the remaining log.
+        let newest = story.append().await?;
+        story.cluster.join(&views, &logs);
 
-            story.until_all_have(newest.index).await?;
-            let home = story.cluster.topology.datacenters[0].clone();
-            story.written.more(&story.clients[&home], 2).await?;
-            for (datacenter, client) in &story.clients {
-                story
-                    .written
-                    .check_content(client)
-                    .await
-                    .with_context(|| datacenter.to_string())?;
-            }
-            Ok(())
-        })
+        story.until_all_have(newest.index).await?;
+        let home = story.cluster.topology.datacenters[0].clone();
+        story.written.more(&story.clients[&home], 2).await?;
+        for (datacenter, client) in &story.clients {
+            story.written.check_content(client).await.with_context(|| datacenter.to_string())?;
+        }
+        Ok(())
     });
 }
 
@@ -389,34 +344,30 @@ fn lagging_views_rebuild_from_the_current_replica() {
 /// and on no replica: it reads from there.
 #[test]
 fn a_lagging_view_reads_from_the_only_log_node_with_its_next_entry() {
-    with_large_stack(|| {
-        SimWorld::run(14, |world| async move {
-            let mut story = ManualTruncation::begin(world).await?;
-            let (views, logs) = (story.all(Role::View), story.all(Role::Log));
-            for view in &views[1..] {
-                story.cluster.kill_node(view, Loss::Nothing).await;
-            }
-            story.part(&views[..1], &logs).await;
-            let all_have = story.append().await?;
-            let (slow, others) = logs.split_last().context("log nodes")?;
-            let committed =
-                async || Ok(story.log.info(slow, story.env.now() + PATIENCE).await?.committed);
-            eventually("the entry is committed")
-                .sees(committed, |seen| *seen >= Some(all_have.index))
-                .await?;
-            story.part(std::slice::from_ref(slow), others).await;
-            story.truncate(all_have, others).await?;
-            let newest = story.append().await?;
-            let first = story.log.info(slow, story.env.now() + PATIENCE).await?.first;
-            let applied = story.applied().await?;
-            ensure!(first < all_have.index, "{slow} has truncated it, too");
-            ensure!(
-                applied.values().all(|applied| *applied < all_have.index),
-                "the view does not lag: {applied:?}"
-            );
+    simulate(14, async |world| {
+        let mut story = ManualTruncation::begin(world).await?;
+        let (views, logs) = (story.cluster.names(Role::View), story.cluster.names(Role::Log));
+        story.cluster.kill_nodes(&views[1..], Loss::Nothing).await;
+        story.part(&views[..1], &logs).await;
+        let all_have = story.append().await?;
+        let (slow, others) = logs.split_last().context("log nodes")?;
+        let committed =
+            async || Ok(story.log.info(slow, story.env.now() + PATIENCE).await?.committed);
+        eventually("the entry is committed")
+            .sees(committed, |seen| *seen >= Some(all_have.index))
+            .await?;
+        story.part(std::slice::from_ref(slow), others).await;
+        story.truncate(all_have, others).await?;
+        let newest = story.append().await?;
+        let first = story.log.info(slow, story.env.now() + PATIENCE).await?.first;
+        let applied = story.applied().await?;
+        ensure!(first < all_have.index, "{slow} has truncated it, too");
+        ensure!(
+            applied.values().all(|applied| *applied < all_have.index),
+            "the view does not lag: {applied:?}"
+        );
 
-            story.join(&views[..1], &logs);
-            story.until_all_have(newest.index).await
-        })
+        story.cluster.join(&views[..1], &logs);
+        story.until_all_have(newest.index).await
     });
 }

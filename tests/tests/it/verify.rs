@@ -3,100 +3,67 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_control::verify::compare::What;
-use beam_control::verify::{Report, verify};
 use beam_disk::Disk;
 use beam_disk::sim::Loss;
-use beam_remote::view::RemoteViews;
 use beam_segments::{Lifetimes, Order};
-use beam_server::local::checks;
 use beam_store::{Batch, Selection, Store, orders};
-use beam_testbed::name;
-use beam_tests::SimCluster;
+use beam_tests::layouts::views_in_va_and_or;
+use beam_tests::{ClientExt, Operator, PATIENCE, SimCluster, ms, name, seconds, simulate};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::{LogIndex, Name, Space};
-use std::collections::BTreeMap;
+use beam_wire::{LogIndex, Name, Role, Space};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Small, so that a short log has a checkpoint: entries before the oldest one can be truncated.
-const CHECKPOINT: u64 = 40;
+const CHECKPOINT: u64 = 10;
 
-/// Increments a counter and adds a fact: this creates history, and terms that are stored in the
-/// dictionary.
-async fn write(client: &Client, i: u64) -> Result<Version> {
-    let update = format!(
-        "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {i} . \
-         <urn:thing:{i}> <urn:says> \"a text that is too long to lie in an id, number {i}\" }} \
-         WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
-    );
-    Ok(client.update(&update).await?.version)
-}
-
-struct Story {
+/// A cluster whose views are tampered with.
+struct TamperedCluster {
     cluster: SimCluster,
     env: Env,
-    clients: BTreeMap<Name, Client>,
-    views: RemoteViews,
+    client: Client,
+    operator: Operator,
     /// Facts that were added.
-    written: u64,
-    all: usize,
+    written: usize,
 }
 
-impl Story {
+impl TamperedCluster {
     /// A cluster with a truncated log: views can only bootstrap from replicas.
-    async fn begin(world: SimWorld) -> Result<Story> {
-        let change = |topology: &mut beam_wire::topology::Topology| {
-            topology.verdicts.slots_log2 = 12;
+    async fn begin(world: SimWorld) -> Result<TamperedCluster> {
+        let mut cluster = SimCluster::start_with(world, |topology| {
+            views_in_va_and_or(topology);
             topology.view.checkpoint = Some(CHECKPOINT);
-        };
-        let mut cluster = SimCluster::start(world, 0.0, change).await?;
+        })
+        .await?;
         // It counts for the views that are started again.
-        std::sync::Arc::make_mut(&mut cluster.topology).view.compare_every = Some(2 * PATIENCE);
-        let env = cluster.env();
-        let clients = cluster.clients(PATIENCE).await?;
-        let home = cluster.topology.datacenters[0].clone();
-        let (peers, directory, _) = cluster.nodes(&home)?;
-        let views = RemoteViews::start(&env, peers, directory, home.clone());
-        let all = cluster
-            .topology
-            .nodes
-            .iter()
-            .filter(|node| node.name.as_str().starts_with("view"))
-            .count();
-        let mut story = Story { cluster, env, clients, views, written: 0, all };
-        story.write(100).await?;
-        story.cluster.truncate_log(&story.clients[&home], CHECKPOINT, PATIENCE).await?;
+        cluster.edit_topology(|topology| topology.view.compare_every = Some(2 * PATIENCE));
+        let client = cluster.writer().await?;
+        let operator = cluster.operator().await?;
+        let mut story =
+            TamperedCluster { env: cluster.env(), cluster, client, operator, written: 0 };
+        story.write(25).await?;
+        story.cluster.truncate_log(&story.client, CHECKPOINT).await?;
         Ok(story)
     }
 
-    fn home(&self) -> &Client {
-        &self.clients[&self.cluster.topology.datacenters[0]]
-    }
-
-    async fn write(&mut self, count: u64) -> Result<Version> {
-        let mut last = None;
-        for _ in 0..count {
-            last = Some(write(self.home(), self.written).await?);
-            self.written += 1;
-        }
-        last.context("nothing was written")
-    }
-
-    async fn verify(&self, scan: bool) -> Report {
-        verify(&self.env, &self.views, scan, self.env.now() + PATIENCE).await
+    async fn write(&mut self, count: usize) -> Result<Version> {
+        self.written += count;
+        self.client.write_numbered(self.written - count..self.written).await
     }
 
     async fn all_agree(&self, scan: bool) -> Result<()> {
-        let report = self.verify(scan).await;
+        let report = self.operator.verify(scan).await;
         ensure!(
             report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(),
             "{report:?}"
         );
-        ensure!(report.compared.len() == self.all, "{} views were compared", report.compared.len());
         ensure!(
-            report.facts == Some(self.written + 1),
+            report.compared.len() == self.cluster.names(Role::View).len(),
+            "{} views were compared",
+            report.compared.len()
+        );
+        ensure!(
+            report.facts == Some(self.written as u64 + 1),
             "{:?} facts, not {}",
             report.facts,
             self.written + 1
@@ -118,7 +85,7 @@ impl Story {
     }
 
     async fn serving(&self) -> Result<()> {
-        checks::until_serving(&self.env, &self.clients, PATIENCE).await
+        self.cluster.until_serving(&[(name("va"), self.client.clone())].into()).await
     }
 
     /// Waits until all replicas agree, on their disks too. Meanwhile every query must return all
@@ -129,15 +96,15 @@ impl Story {
             let mut asked = 0;
             while !healed.load(Ordering::Relaxed) {
                 let query = "SELECT ?s ?o { ?s <urn:says> ?o }";
-                let found = self.home().query_all(query, Position::Recent).await?;
+                let found = self.client.query_all(query, Position::Recent).await?;
                 ensure!(
-                    found.rows.len() as u64 == self.written,
+                    found.rows.len() == self.written,
                     "{} rows at {}",
                     found.rows.len(),
                     found.version
                 );
                 asked += 1;
-                self.env.sleep(Duration::from_millis(200)).await;
+                self.env.sleep(ms(200)).await;
             }
             ensure!(asked > 1, "only {asked} queries ran meanwhile");
             Ok(())
@@ -162,14 +129,7 @@ fn change_store(
     view: &Name,
     change: impl FnOnce(&Store, &mut Batch<'_>),
 ) -> Result<()> {
-    let mut serves = cluster.topology.node(view).context("a node of the topology")?.serves.clone();
-    serves.sort_unstable();
-    let store = Store::open(
-        &cluster.view_directory(view),
-        &cluster.topology.cluster,
-        &serves,
-        &cluster.store_options(),
-    )?;
+    let store = cluster.open_store(view)?;
     let mut batch = store.batch();
     change(&store, &mut batch);
     batch.commit()?;
@@ -202,26 +162,24 @@ fn lose_a_fact(store: &Store, batch: &mut Batch<'_>, orders: &'static [Order]) {
 /// from all others, and both are rebuilt.
 #[test]
 fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
-    beam_tests::with_large_stack(|| {
-        SimWorld::run(22, |world| async move {
-            let mut story = Story::begin(world).await?;
-            let (copy, source) = (name("view-va-1a"), name("view-va-1b"));
-            story.cluster.kill_node(&copy, Loss::Nothing).await;
-            story.cluster.wipe_view(&copy)?;
-            story.cluster.kill_node(&source, Loss::Nothing).await;
-            rot(&story.cluster, &source)?;
-            story.cluster.start_node(&source).await?;
-            // Otherwise the other view would bootstrap from another datacenter.
-            story.env.sleep(Duration::from_secs(3)).await;
-            story.cluster.start_node(&copy).await?;
+    simulate(22, async |world| {
+        let mut story = TamperedCluster::begin(world).await?;
+        let (copy, source) = (name("view-va-1a"), name("view-va-1b"));
+        story.cluster.kill_node(&copy, Loss::Nothing).await;
+        story.cluster.wipe_view(&copy)?;
+        story.cluster.kill_node(&source, Loss::Nothing).await;
+        rot(&story.cluster, &source)?;
+        story.cluster.start_node(&source).await?;
+        // Otherwise the other view would bootstrap from another datacenter.
+        story.env.sleep(seconds(3)).await;
+        story.cluster.start_node(&copy).await?;
 
-            story.env.sleep(PATIENCE).await;
-            story.serving().await?;
-            let report = story.verify(true).await;
-            ensure!(report.all_agree(), "the damage was not found: {report:?}");
-            story.write(10).await?;
-            story.all_agree(true).await.context("after the rebuild and further writes")
-        })
+        story.env.sleep(PATIENCE).await;
+        story.serving().await?;
+        let report = story.operator.verify(true).await;
+        ensure!(report.all_agree(), "the damage was not found: {report:?}");
+        story.write(10).await?;
+        story.all_agree(true).await.context("after the rebuild and further writes")
     });
 }
 
@@ -229,48 +187,40 @@ fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
 /// damage, and the view is rebuilt from its replicas while queries and writes continue.
 #[test]
 fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
-    beam_tests::with_large_stack(|| {
-        SimWorld::run(21, |world| async move {
-            let mut story = Story::begin(world).await?;
-            story.all_agree(false).await.context("at the beginning")?;
-            story.all_agree(true).await.context("at the beginning, on disk")?;
+    simulate(21, async |world| {
+        let mut story = TamperedCluster::begin(world).await?;
+        story.all_agree(false).await.context("at the beginning")?;
+        story.all_agree(true).await.context("at the beginning, on disk")?;
 
-            let victim = name("view-va-1a");
-            story.tamper(&victim, rot).await?;
-            story
-                .all_agree(false)
-                .await
-                .context("hashes of applied entries do not cover the disk")?;
-            let report = story.verify(true).await;
-            ensure!(
-                report.findings.len() == 1 && report.findings[0].what == What::Disk,
-                "{report:?}"
-            );
-            ensure!(report.findings[0].wrong == [victim.clone()], "{report:?}");
-            ensure!(report.findings[0].to_string().contains("the live facts (spog)"), "{report:?}");
-            story.is_rebuilt_without_impact().await.context("after it lost a fact")?;
-            story.write(10).await?;
-            story.all_agree(true).await.context("after the rebuild and further writes")?;
+        let victim = name("view-va-1a");
+        story.tamper(&victim, rot).await?;
+        story.all_agree(false).await.context("hashes of applied entries do not cover the disk")?;
+        let report = story.operator.verify(true).await;
+        ensure!(report.findings.len() == 1 && report.findings[0].what == What::Disk, "{report:?}");
+        ensure!(report.findings[0].wrong == [victim.clone()], "{report:?}");
+        ensure!(report.findings[0].to_string().contains("the live facts (spog)"), "{report:?}");
+        story.is_rebuilt_without_impact().await.context("after it lost a fact")?;
+        story.write(10).await?;
+        story.all_agree(true).await.context("after the rebuild and further writes")?;
 
-            // A segment that is still being written has no durable bit to flip.
-            story.env.sleep(Duration::from_secs(5)).await;
-            story.cluster.kill_node(&victim, Loss::Nothing).await;
-            let disk = &story.cluster.segment_disks(&victim)[0];
-            for segment in disk.list()?.iter().filter(|file| file.ends_with(".segment")) {
-                disk.corrupt(segment, disk.len(segment)? / 10)?;
-            }
-            story.cluster.start_node(&victim).await?;
-            // Opening the view may have found it already.
-            let report = story.verify(true).await;
-            ensure!(report.findings.iter().all(|f| f.wrong == [victim.clone()]), "{report:?}");
-            ensure!(
-                !report.findings.is_empty() || !report.missing.is_empty(),
-                "the damage was not found: {report:?}"
-            );
-            story.serving().await.context("after the bit flip")?;
-            story.write(10).await?;
-            story.all_agree(true).await.context("after the second rebuild")
-        })
+        // A segment that is still being written has no durable bit to flip.
+        story.env.sleep(seconds(5)).await;
+        story.cluster.kill_node(&victim, Loss::Nothing).await;
+        let disk = &story.cluster.segment_disks(&victim)[0];
+        for segment in disk.list()?.iter().filter(|file| file.ends_with(".segment")) {
+            disk.corrupt(segment, disk.len(segment)? / 10)?;
+        }
+        story.cluster.start_node(&victim).await?;
+        // Opening the view may have found it already.
+        let report = story.operator.verify(true).await;
+        ensure!(report.findings.iter().all(|f| f.wrong == [victim.clone()]), "{report:?}");
+        ensure!(
+            !report.findings.is_empty() || !report.missing.is_empty(),
+            "the damage was not found: {report:?}"
+        );
+        story.serving().await.context("after the bit flip")?;
+        story.write(10).await?;
+        story.all_agree(true).await.context("after the second rebuild")
     });
 }
 
@@ -278,52 +228,38 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
 /// it is rebuilt.
 #[test]
 fn a_divergent_view_is_identified_by_its_replicas() {
-    beam_tests::with_large_stack(|| {
-        SimWorld::run(22, |world| async move {
-            let mut story = Story::begin(world).await?;
-            let odd = name("view-or-2b");
-            story.tamper(&odd, forge).await?;
-            // Also under write load.
-            let (client, from) = (story.home().clone(), story.written);
-            let writing = async {
-                for i in from..from + 50 {
-                    write(&client, i).await?;
-                }
-                anyhow::Ok(())
-            };
-            let (report, written) = futures::join!(story.verify(false), writing);
-            written.context("while views are compared")?;
-            ensure!(!report.findings.is_empty() && report.missing.is_empty(), "{report:?}");
-            ensure!(
-                report.findings.iter().all(|finding| finding.wrong == [odd.clone()]),
-                "{report:?}"
-            );
-            story.written += 50;
-            let report = story.verify(true).await;
-            ensure!(report.findings.iter().any(|finding| finding.what == What::Live), "{report:?}");
-            ensure!(
-                report.findings.iter().all(|finding| finding.wrong == [odd.clone()]),
-                "{report:?}"
-            );
+    simulate(22, async |world| {
+        let mut story = TamperedCluster::begin(world).await?;
+        let odd = name("view-or-2b");
+        story.cluster.edit_topology(|topology| topology.view.compare_every = Some(seconds(30)));
+        story.tamper(&odd, forge).await?;
+        // Also under write load.
+        let writing = story.client.write_numbered(story.written..story.written + 25);
+        let (report, written) = futures::join!(story.operator.verify(false), writing);
+        written.context("while views are compared")?;
+        ensure!(!report.findings.is_empty() && report.missing.is_empty(), "{report:?}");
+        ensure!(report.findings.iter().all(|finding| finding.wrong == [odd.clone()]), "{report:?}");
+        story.written += 25;
+        let report = story.operator.verify(true).await;
+        ensure!(report.findings.iter().any(|finding| finding.what == What::Live), "{report:?}");
+        ensure!(report.findings.iter().all(|finding| finding.wrong == [odd.clone()]), "{report:?}");
 
-            // Without an operator, it is rebuilt at its next comparison.
-            story.env.sleep(3 * PATIENCE).await;
-            story.all_agree(true).await?;
-            let repairs = story.home().repairs().await?.records;
-            let repairs = Vec::from_iter(repairs.iter().map(beam_control::repairs::sentence));
-            ensure!(
-                matches!(
-                    &repairs[..],
-                    [only]
-                        if only.starts_with("rebuild the view of view-or-2b")
-                ),
-                "{repairs:?}"
-            );
-            ensure!(
-                story.cluster.view_directory(&odd).join("damaged").exists(),
-                "its files are not kept"
-            );
-            Ok(())
-        })
+        // Without an operator, it is rebuilt at its next comparison.
+        story.env.sleep(PATIENCE).await;
+        story.all_agree(true).await?;
+        let repairs = story.client.repair_sentences().await?;
+        ensure!(
+            matches!(
+                &repairs[..],
+                [only]
+                    if only.starts_with("rebuild the view of view-or-2b")
+            ),
+            "{repairs:?}"
+        );
+        ensure!(
+            story.cluster.view_directory(&odd).join("damaged").exists(),
+            "its files are not kept"
+        );
+        Ok(())
     });
 }

@@ -2,49 +2,32 @@
 //! changes with its model.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Builder, Client, ClientError, Position, Version, Watch};
+use beam_client::{Client, ClientError, Version, Watch};
 use beam_disk::sim::Loss;
+use beam_tests::layouts::{logs_and_va, one_replica};
 use beam_tests::recover::recover;
-use beam_tests::{SimCluster, discover, ms, with_large_stack};
+use beam_tests::{ClientExt, PATIENCE, SimCluster, iri, ms, next_changes, seconds, simulate, urn};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::api::{ApiCommitted, ApiWatchFrom, WatchReply};
 use beam_wire::message::log::Place;
-use beam_wire::quic::{CallOptions, Lane, Peer};
+use beam_wire::quic::CallOptions;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Role, Term, TransactionId};
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
 /// Inserts one fact with this name.
-async fn note(client: &Client, name: &str) -> Result<Version> {
-    let mut facts = Builder::new();
-    facts.insert(
-        [Term::Iri(format!("urn:{name}")), Term::Iri("urn:is".into()), Term::string(name)],
-        None,
-    )?;
-    Ok(client.write(facts).await?)
+async fn note(client: &Client, name: &str) -> Result<Version, ClientError> {
+    client.insert([urn(name), urn("is"), Term::string(name)]).await
 }
 
 /// The next change that a watcher receives: the name and the epoch.
 async fn next_change(watch: &mut Watch) -> Result<(String, Epoch), ClientError> {
-    loop {
-        match watch.next().await {
-            Ok(changed) => {
-                let names = changed
-                    .facts
-                    .iter()
-                    .map(|change| format!("{:?}", change.fact[0]))
-                    .collect::<Vec<_>>();
-                return Ok((names.join(" "), changed.version.epoch));
-            }
-            Err(error) if error.is_retryable() => {}
-            Err(error) => return Err(error),
-        }
-    }
+    let changed = next_changes(watch).await?;
+    let names = Vec::from_iter(changed.facts.iter().map(|change| format!("{:?}", change.fact[0])));
+    Ok((names.join(" "), changed.version.epoch))
 }
 
 fn named(name: &str) -> String {
-    format!("{:?}", Term::Iri(format!("urn:{name}")))
+    format!("{:?}", iri(format!("urn:{name}")))
 }
 
 /// Two of three datacenters are lost permanently, with entries that the third does not have.
@@ -52,17 +35,16 @@ fn named(name: &str) -> String {
 /// change gets an error.
 #[test]
 fn watches_continue_after_a_recovery_unless_they_saw_lost_changes() {
-    with_large_stack(|| SimWorld::run(17, recovered));
+    simulate(17, recovered);
 }
 
 async fn recovered(world: SimWorld) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster = SimCluster::start_with(world.clone(), one_replica).await?;
     let env = cluster.env();
     let datacenters = cluster.topology.datacenters.clone();
-    let (home, clients) = (&datacenters[0], cluster.clients_everywhere(PATIENCE).await?);
+    let (home, clients) = (&datacenters[0], cluster.clients_everywhere().await?);
     let (near, far) = (&clients[home], &clients[&datacenters[1]]);
-    let begun = near.query_all("ASK {}", Position::Latest).await?.version;
+    let begun = near.latest().await?;
     let future = near.watch(Version { index: LogIndex(1_000_000), ..begun }).next().await;
     ensure!(future.as_ref().is_err_and(|error| error.code() == Some(Code::Ahead)), "{future:?}");
     // One watcher stops after the first change and keeps its position; the others continue.
@@ -77,7 +59,7 @@ async fn recovered(world: SimWorld) -> Result<()> {
     ensure!(next_change(&mut stopped_early).await? == (named("kept-1"), Epoch(1)));
     let stopped = stopped_early.reached();
     drop(stopped_early);
-    env.sleep(Duration::from_secs(2)).await;
+    env.sleep(seconds(2)).await;
 
     cluster.cut_off(home);
     note(&far.within(PATIENCE), "lost").await?;
@@ -85,7 +67,7 @@ async fn recovered(world: SimWorld) -> Result<()> {
     for datacenter in &datacenters[1..] {
         cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
     }
-    env.sleep(Duration::from_secs(15)).await;
+    env.sleep(seconds(15)).await;
     world.net().heal();
     let epoch = recover(&mut cluster, home, PATIENCE).await?;
     // Reuses the indexes of lost entries: a watcher that confused the epochs would receive these
@@ -109,19 +91,11 @@ async fn recovered(world: SimWorld) -> Result<()> {
         other => anyhow::bail!("the watcher of a lost change received {other:?}"),
     }
     // It reads the current state, and continues from there.
-    let current = far.query_all("ASK {}", Position::Latest).await?.version;
+    let current = far.latest().await?;
     let mut current = far.watch(current);
     note(near, "newest").await?;
     ensure!(next_change(&mut current).await? == (named("newest"), epoch));
     Ok(())
-}
-
-/// A direct connection to one api node.
-async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
-    let here = cluster.topology.datacenters[0].clone();
-    let (peers, directory, _) = cluster.nodes(&here)?;
-    let target = discover(&directory, Role::Api, |node| node.datacenter == here).await?;
-    Ok(peers.peer(&target, Lane::Calls).await?)
 }
 
 /// The next change depends on views that are cut off from the log. The api node sends heartbeats
@@ -129,62 +103,48 @@ async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
 /// again and again.
 #[test]
 fn a_waiting_watch_gets_a_heartbeat_every_second() {
-    with_large_stack(|| {
-        SimWorld::run(18, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
-            let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
-            let client = clients.values().next().context("a client")?;
-            let after = note(client, "before").await?;
-            let peer = api_node(&mut cluster).await?;
-            let mut watching = peer
-                .call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default())
-                .await?;
-            watching.next().await?.context("a first message")?;
+    simulate(18, async |world| {
+        let mut cluster = SimCluster::start_with(world, logs_and_va).await?;
+        let env = cluster.env();
+        let client = &cluster.writer().await?;
+        let after = note(client, "before").await?;
+        let peer = cluster.operator().await?.peer("api-va").await?;
+        let mut watching =
+            peer.call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default()).await?;
+        watching.next().await?.context("a first message")?;
 
-            let addresses = |role| {
-                cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>()
-            };
-            cluster.world.net().part(&addresses(Role::Log), &addresses(Role::View));
-            let written = note(client, "behind").await?;
-            let (silent_from, until) = (env.now(), env.now() + Duration::from_secs(12));
-            let (mut heard_at, mut longest) = (silent_from, Duration::ZERO);
-            while env.now() < until {
-                match env.timeout_at(until, watching.next()).await {
-                    Ok(reply) => match reply?.context("a further message")?.reply {
-                        WatchReply::Reached(reached) => {
-                            ensure!(reached < written, "{reached} was skipped")
-                        }
-                        changes => {
-                            anyhow::bail!("changes that no view can have applied: {changes:?}")
-                        }
-                    },
-                    Err(_) => break,
-                }
-                longest = longest.max(env.now() - heard_at);
-                heard_at = env.now();
-            }
-            ensure!(
-                longest < ms(1200) && until - heard_at < ms(1200),
-                "no message for {longest:?}"
-            );
-
-            cluster.world.net().heal();
-            loop {
-                match env
-                    .timeout(PATIENCE, watching.next())
-                    .await??
-                    .context("a further message")?
-                    .reply
-                {
-                    WatchReply::Reached(_) => {}
-                    WatchReply::Changes { version, changes, .. } => {
-                        ensure!(version == written && changes.len() == 1, "{version}: {changes:?}");
-                        return Ok(());
+        cluster.part_roles(Role::Log, Role::View);
+        let written = note(client, "behind").await?;
+        let (silent_from, until) = (env.now(), env.now() + seconds(12));
+        let (mut heard_at, mut longest) = (silent_from, Duration::ZERO);
+        while env.now() < until {
+            match env.timeout_at(until, watching.next()).await {
+                Ok(reply) => match reply?.context("a further message")?.reply {
+                    WatchReply::Reached(reached) => {
+                        ensure!(reached < written, "{reached} was skipped")
                     }
+                    changes => {
+                        anyhow::bail!("changes that no view can have applied: {changes:?}")
+                    }
+                },
+                Err(_) => break,
+            }
+            longest = longest.max(env.now() - heard_at);
+            heard_at = env.now();
+        }
+        ensure!(longest < ms(1200) && until - heard_at < ms(1200), "no message for {longest:?}");
+
+        cluster.heal();
+        loop {
+            match env.timeout(PATIENCE, watching.next()).await??.context("a further message")?.reply
+            {
+                WatchReply::Reached(_) => {}
+                WatchReply::Changes { version, changes, .. } => {
+                    ensure!(version == written && changes.len() == 1, "{version}: {changes:?}");
+                    return Ok(());
                 }
             }
-        })
+        }
     });
 }
 
@@ -194,50 +154,41 @@ const LOOKING_BACK: usize = 16;
 
 #[test]
 fn an_api_node_limits_watches_and_id_lookups() {
-    with_large_stack(|| {
-        SimWorld::run(19, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
-            let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
-            let client = clients.values().next().context("a client")?;
-            let after = note(client, "before").await?;
-            let peer = api_node(&mut cluster).await?;
-            let watch = || async {
-                let mut watching = peer
-                    .call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default())
-                    .await?;
-                watching.next().await?;
-                Ok::<_, CallError>(watching)
-            };
-            let mut watchers = Vec::new();
-            for _ in 0..WATCHERS {
-                watchers.push(watch().await?);
-            }
-            let refused = watch().await.err().context("an error beyond the limit")?;
-            ensure!(refused.code == Code::Overloaded && refused.is_retryable(), "{refused}");
-            watchers.pop();
-            env.sleep(ms(100)).await;
-            watchers.push(watch().await.context("a watch after another has ended")?);
+    simulate(19, async |world| {
+        let mut cluster = SimCluster::start_with(world, logs_and_va).await?;
+        let env = cluster.env();
+        let client = &cluster.writer().await?;
+        let after = note(client, "before").await?;
+        let peer = cluster.operator().await?.peer("api-va").await?;
+        let watch = || async {
+            let mut watching = peer
+                .call(&ApiWatchFrom { place: Place::of(after) }, CallOptions::default())
+                .await?;
+            watching.next().await?;
+            Ok::<_, CallError>(watching)
+        };
+        let mut watchers = Vec::new();
+        for _ in 0..WATCHERS {
+            watchers.push(watch().await?);
+        }
+        let refused = watch().await.err().context("an error beyond the limit")?;
+        ensure!(refused.code == Code::Overloaded && refused.is_retryable(), "{refused}");
+        watchers.pop();
+        env.sleep(ms(100)).await;
+        watchers.push(watch().await.context("a watch after another has ended")?);
 
-            // Without a connection to the log, lookups keep running.
-            let addresses = |role| {
-                cluster.topology.nodes_with(role).map(|node| node.bind()).collect::<Vec<_>>()
-            };
-            cluster.world.net().part(&addresses(Role::Log), &addresses(Role::Api));
-            let id = TransactionId::new(after.index, 7);
-            let look = || async {
-                (peer.ask(&ApiCommitted { id }, env.now() + PATIENCE).await, env.now())
-            };
-            let asked = env.now();
-            let looked = futures::future::join_all((0..=LOOKING_BACK).map(|_| look())).await;
-            let at_once = looked
-                .into_iter()
-                .filter(|(_, at)| *at < asked + ms(100))
-                .map(|(answer, _)| answer);
-            let refused: Vec<Option<Code>> =
-                at_once.map(|answer| answer.err().map(|error| error.code)).collect();
-            ensure!(refused == [Some(Code::Overloaded)], "{refused:?}");
-            Ok(())
-        })
+        // Without a connection to the log, lookups keep running.
+        cluster.part_roles(Role::Log, Role::Api);
+        let id = TransactionId::new(after.index, 7);
+        let look =
+            || async { (peer.ask(&ApiCommitted { id }, env.now() + PATIENCE).await, env.now()) };
+        let asked = env.now();
+        let looked = futures::future::join_all((0..=LOOKING_BACK).map(|_| look())).await;
+        let at_once =
+            looked.into_iter().filter(|(_, at)| *at < asked + ms(100)).map(|(answer, _)| answer);
+        let refused: Vec<Option<Code>> =
+            at_once.map(|answer| answer.err().map(|error| error.code)).collect();
+        ensure!(refused == [Some(Code::Overloaded)], "{refused:?}");
+        Ok(())
     });
 }

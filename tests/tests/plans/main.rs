@@ -12,11 +12,11 @@
 use anyhow::{Result, ensure};
 use beam_client::{Client, Operator, Position, QueryResult, Term};
 use beam_rdf::convert::to_oxrdf;
-use beam_testbed::TopologyBuilder;
-use beam_tests::SimCluster;
+use beam_tests::layouts::empty_topology;
+use beam_tests::{SimCluster, seconds, simulate};
+use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Role};
 use goldenscript::{Command, Context, Runner};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -27,7 +27,7 @@ const PREFIX: &str = "PREFIX : <urn:x:>";
 const SPREAD: &str = "spread";
 /// As the first command of a script, it gives each person literals whose ids are hashes.
 const HASHED: &str = "hashed";
-const PATIENCE: Duration = Duration::from_secs(300);
+const PATIENCE: Duration = seconds(300);
 
 /// More than the 128 facts that a traversal reads in one step, and than the 128 keys of a look-up.
 const PEOPLE: usize = 600;
@@ -35,7 +35,7 @@ const PEOPLE: usize = 600;
 #[test]
 fn scripts() {
     beam_remote::testing::stories::run("tests/plans/scripts", 3, || {
-        Script([Cluster::start(1), Cluster::start(2)])
+        Script([ClusterThread::start(1), ClusterThread::start(2)])
     });
 }
 
@@ -77,7 +77,7 @@ fn spread(data: Vec<String>) -> String {
         .collect()
 }
 
-struct Script([Cluster; 2]);
+struct Script([ClusterThread; 2]);
 
 impl Runner for Script {
     type Command = Command;
@@ -145,22 +145,23 @@ struct Recorded {
 }
 
 /// A simulated cluster on a thread of its own. Its time stands still between queries.
-struct Cluster {
+struct ClusterThread {
     queries: Sender<String>,
     answers: Receiver<Result<Recorded>>,
 }
 
-impl Cluster {
-    fn start(partitions: usize) -> Cluster {
+impl ClusterThread {
+    fn start(partitions: usize) -> ClusterThread {
         let (queries, asked) = channel();
         let (answer, answers) = channel();
-        let story = move || SimWorld::run(1, |world| serve(world, partitions, asked, answer));
+        let story =
+            move || simulate(1, async |world| serve(world, partitions, asked, answer).await);
         #[allow(
             clippy::disallowed_methods,
             reason = "the simulation has a thread of its own, outside of any `Env`"
         )]
-        std::thread::spawn(move || beam_tests::with_large_stack(story));
-        Cluster { queries, answers }
+        std::thread::spawn(story);
+        ClusterThread { queries, answers }
     }
 
     fn run(&self, query: &str) -> Result<Recorded> {
@@ -175,17 +176,13 @@ async fn serve(
     queries: Receiver<String>,
     answers: Sender<Result<Recorded>>,
 ) -> Result<()> {
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| *topology = one_datacenter(partitions as u32))
-            .await?;
-    let (home, mut client) =
-        cluster.clients(PATIENCE).await?.pop_first().expect("there is a datacenter");
+    let mut cluster = SimCluster::of(world, topology(partitions as u32))?;
+    cluster.start_all().await?;
+    let mut client = cluster.writer().await?;
     let mut queries = queries.into_iter().peekable();
     let mut facts = data().concat();
     if queries.next_if_eq(SPREAD).is_some() {
-        client = cluster
-            .client_within(&home, std::slice::from_ref(&home), ClientRole::Admin, PATIENCE)
-            .await?;
+        client = cluster.admin().await?;
         facts = spread(data())
             + "GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:union-default-graph> true }";
     }
@@ -195,8 +192,8 @@ async fn serve(
             format!(":p{i} :badge {i:05} ; :motto 'The motto of person {i}'@{} .", language(i))
         }));
     }
-    client.update(&format!("{PREFIX} INSERT DATA {{ {facts} }}")).await?;
-    cluster.env().sleep(Duration::from_secs(10)).await;
+    client.within(PATIENCE).update(&format!("{PREFIX} INSERT DATA {{ {facts} }}")).await?;
+    cluster.sleep(seconds(10)).await;
     for query in queries {
         answers.send(record(&client, &query, partitions).await)?;
     }
@@ -204,16 +201,13 @@ async fn serve(
 }
 
 /// One datacenter, with one view for each partition.
-fn one_datacenter(partitions: u32) -> Topology {
-    let mut builder = TopologyBuilder::new(&["va"]).everywhere("log", &[Role::Log]);
+fn topology(partitions: u32) -> Topology {
+    let mut builder = empty_topology(&["va"]).everywhere("log", &[Role::Log]);
     for i in 1..=partitions {
         builder =
             builder.node(&format!("view-va-{i}a"), "va", &[Role::View]).partition(i, partitions);
     }
-    builder
-        .everywhere("api", &[Role::Api])
-        .with(|topology| topology.verdicts.slots_log2 = 12)
-        .build()
+    builder.everywhere("api", &[Role::Api]).build()
 }
 
 async fn record(client: &Client, query: &str, partitions: usize) -> Result<Recorded> {

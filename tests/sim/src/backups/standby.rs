@@ -36,8 +36,7 @@ pub async fn start(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()
     let mut topology =
         TopologyBuilder::new(&DATACENTERS).node(NODE, "far", &Role::ALL).partition(1, 1).build();
     (topology.cluster, topology.zone) = (site.topology().cluster.clone(), "standby.test".into());
-    let mut cluster =
-        SimCluster::prepare(site.world.clone(), 0.0, |standard| *standard = topology)?;
+    let mut cluster = SimCluster::of(site.world.clone(), topology)?;
     cluster.stand_apart("standby");
     cluster.lifetime = days(365);
     cluster.grant = databases::grant(&site.scenario);

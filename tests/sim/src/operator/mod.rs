@@ -46,8 +46,8 @@ impl Operator {
         let client = cluster
             .client_within(&home, &datacenters, ClientRole::Admin, Duration::from_secs(10))
             .await?;
-        let (peers, directory, log) = cluster.nodes(&home)?;
-        let nodes = Nodes { env: cluster.env(), peers, directory };
+        let connections = cluster.operator_in(&home)?;
+        let (nodes, log) = (connections.nodes(), connections.log);
         Ok(Operator {
             client,
             nodes,

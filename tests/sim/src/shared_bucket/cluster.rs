@@ -62,8 +62,7 @@ impl Cluster {
         world: SimWorld,
         topology: &Topology,
     ) -> Result<Rc<Cluster>> {
-        let mut setup =
-            SimCluster::prepare(world.clone(), 0.0, |standard| standard.clone_from(topology))?;
+        let mut setup = SimCluster::of(world.clone(), topology.clone())?;
         setup.lifetime = days(365);
         Ok(Rc::new(Cluster {
             shared: shared.clone(),

@@ -77,10 +77,9 @@ impl Site {
         scenario: Scenario,
         recorder: Rc<Recorder>,
     ) -> Result<Rc<Site>> {
-        let mut cluster = SimCluster::prepare(world.clone(), 0.0, |topology| {
-            *topology = scenario.topology.clone();
-            topology.log.clock_error = scenario.clock_error;
-        })?;
+        let mut topology = scenario.topology.clone();
+        topology.log.clock_error = scenario.clock_error;
+        let mut cluster = SimCluster::of(world.clone(), topology)?;
         let (env, topology) = (cluster.env(), cluster.topology.clone());
         cluster.lifetime = days(365);
         cluster.grant = databases::grant(&scenario);
@@ -154,7 +153,7 @@ impl Site {
 
     /// Adds a machine that is in DNS, but not in the topology that running nodes have read.
     pub fn add_machine(self: &Rc<Site>, node: Node) -> Rc<Machine> {
-        self.cluster.borrow_mut().add_node(node.clone(), 0.0);
+        self.cluster.borrow_mut().add_node(node.clone());
         self.set_all_links();
         self.install(self.topology().node(&node.name).expect("it was added"))
     }

@@ -1,19 +1,20 @@
 //! With a wrong clock, a restore by time is exact or refused, and pruning keeps what it should.
 
-use super::{Site, fails_with, single, story};
+use super::{BackedUpCluster, run};
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_tests::backups::bucket;
-use beam_tests::seconds;
+use beam_tests::layouts::single_node;
+use beam_tests::{fails_with, seconds};
 use beam_wire::env::Env;
 use beam_wire::{Timestamp, Version};
 
 const MINUTE_MS: i64 = 60_000;
 const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 
-impl Site {
+impl BackedUpCluster {
     /// Moves the clock of a machine, and returns its environment.
     fn shift(&self, host: &str, by_ms: i64) -> Env {
         let env = self.cluster.world.env(host);
@@ -34,27 +35,27 @@ impl Site {
 #[test]
 fn the_times_that_a_wrong_clock_obscures_are_refused() {
     for error_ms in [3 * DAY_MS, -30 * MINUTE_MS, MINUTE_MS / 2] {
-        story(single, move |mut site| async move {
-            let first = site.write(1).await?;
-            site.add_base().await?;
-            let early = site.moment().await;
-            site.write(1).await?;
-            let before_the_mistake = site.moment().await;
-            site.shift("log-va", error_ms);
-            site.write(1).await?;
-            site.shift("log-va", -error_ms);
-            site.write(2).await?;
-            let after_the_mistake = site.moment().await;
-            site.add_base().await?;
+        run(single_node, async |mut story| {
+            let first = story.write(1).await?;
+            story.add_base().await?;
+            let early = story.moment().await;
+            story.write(1).await?;
+            let before_the_mistake = story.moment().await;
+            story.shift("log-va", error_ms);
+            story.write(1).await?;
+            story.shift("log-va", -error_ms);
+            story.write(2).await?;
+            let after_the_mistake = story.moment().await;
+            story.add_base().await?;
 
-            fails_with(site.version_at(before_the_mistake).await, "a clock was wrong")?;
-            fails_with(site.version_at(after_the_mistake).await, "a clock was wrong")?;
+            fails_with(story.version_at(before_the_mistake).await, "a clock was wrong")?;
+            fails_with(story.version_at(after_the_mistake).await, "a clock was wrong")?;
             if error_ms == MINUTE_MS / 2 {
-                assert_eq!(site.version_at(early).await?, first);
-                site.env.sleep(seconds(60)).await;
-                let last = site.write(1).await?;
-                site.add_base().await?;
-                assert_eq!(site.version_at(site.moment().await).await?, last);
+                assert_eq!(story.version_at(early).await?, first);
+                story.env.sleep(seconds(60)).await;
+                let last = story.write(1).await?;
+                story.add_base().await?;
+                assert_eq!(story.version_at(story.moment().await).await?, last);
             }
             Ok(())
         });
@@ -63,29 +64,29 @@ fn the_times_that_a_wrong_clock_obscures_are_refused() {
 
 #[test]
 fn a_clock_that_is_set_back_while_the_log_is_idle_is_noticed() {
-    story(single, |mut site| async move {
-        let _writer = site.follow();
-        site.write_archived(1).await?;
-        site.env.sleep(seconds(40)).await;
-        let before_the_mistake = site.moment().await;
-        site.env.sleep(seconds(30)).await;
-        site.shift("log-va", -MINUTE_MS);
-        site.write_archived(1).await?;
-        fails_with(site.version_at(before_the_mistake).await, "a clock was wrong")
+    run(single_node, async |mut story| {
+        let _writer = story.follow();
+        story.write_archived(1).await?;
+        story.env.sleep(seconds(40)).await;
+        let before_the_mistake = story.moment().await;
+        story.env.sleep(seconds(30)).await;
+        story.shift("log-va", -MINUTE_MS);
+        story.write_archived(1).await?;
+        fails_with(story.version_at(before_the_mistake).await, "a clock was wrong")
     });
 }
 
 #[test]
 fn a_single_machine_whose_clock_leaps_ahead_prunes_nothing() {
-    story(single, |mut site| async move {
+    run(single_node, async |mut story| {
         for leap_ms in [0, 0, 0, 3 * DAY_MS] {
-            site.shift("log-va", leap_ms);
-            site.write(1).await?;
-            site.shift("log-va", -leap_ms);
-            site.add_base().await?;
+            story.shift("log-va", leap_ms);
+            story.write(1).await?;
+            story.shift("log-va", -leap_ms);
+            story.add_base().await?;
         }
         assert_eq!(
-            prune(&site.shift("ahead", 3 * DAY_MS), &bucket(&site.store), seconds(86_400), false)
+            prune(&story.shift("ahead", 3 * DAY_MS), &bucket(&story.store), seconds(86_400), false)
                 .await?
                 .bases,
             0
@@ -96,24 +97,28 @@ fn a_single_machine_whose_clock_leaps_ahead_prunes_nothing() {
 
 #[test]
 fn the_clocks_of_writers_and_of_pruning_decide_nothing() {
-    story(single, |mut site| async move {
-        let ahead = site.shift("ahead", 400 * DAY_MS);
-        let behind = site.shift("behind", -400 * DAY_MS);
-        let bucket = bucket(&site.store);
-        for (env, base_every) in
-            [(&site.env.clone(), 3), (&ahead, 3), (&site.env.clone(), 3), (&behind, 0), (&ahead, 3)]
-        {
-            site.write(1).await?;
+    run(single_node, async |mut story| {
+        let ahead = story.shift("ahead", 400 * DAY_MS);
+        let behind = story.shift("behind", -400 * DAY_MS);
+        let bucket = bucket(&story.store);
+        for (env, base_every) in [
+            (&story.env.clone(), 3),
+            (&ahead, 3),
+            (&story.env.clone(), 3),
+            (&behind, 0),
+            (&ahead, 3),
+        ] {
+            story.write(1).await?;
             let options =
                 WriterOptions { base_every: seconds(base_every), ..WriterOptions::default() };
-            ensure!(Box::pin(update(env, &site.source, &bucket, &options)).await?.base.is_some());
+            ensure!(Box::pin(update(env, &story.source, &bucket, &options)).await?.base.is_some());
         }
 
-        for env in [&ahead, &behind, &site.env] {
+        for env in [&ahead, &behind, &story.env] {
             assert_eq!(prune(env, &bucket, seconds(35 * 86_400), false).await?.bases, 0);
         }
-        assert_eq!(prune(&site.env, &bucket, seconds(0), false).await?.bases, 4);
-        assert_eq!(site.drill_in(&site.store).await?.version, site.written[4]);
+        assert_eq!(prune(&story.env, &bucket, seconds(0), false).await?.bases, 4);
+        assert_eq!(story.drill_in(&story.store).await?.version, story.written[4]);
         Ok(())
     });
 }

@@ -14,47 +14,25 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::Source;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Catalog;
-use beam_backup::continuous::drill::{Drilled, drill, report};
+use beam_backup::continuous::drill::Drilled;
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
 use beam_client::{BackupStatus, Client, Position, Version};
-use beam_control::health::{Health, diagnose, gather};
+use beam_control::health::Health;
 use beam_remote::view::RemoteViews;
-use beam_server::local::checks;
-use beam_testbed::{eventually, name, partition};
 use beam_tests::backups::bucket;
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_tests::{SimCluster, eventually, findings, seconds, simulate};
+use beam_wire::Timestamp;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, Task};
-use beam_wire::topology::{Node, Topology};
-use beam_wire::{ClientRole, Role, Timestamp};
+use beam_wire::topology::Topology;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 const PATIENCE: Duration = seconds(90);
 
-/// Three voters, and two views of everything and an api node in `va` and in `or`.
-fn small(topology: &mut Topology) {
-    let stays = |node: &Node| node.datacenter != name("ie") && !node.name.as_str().contains("-2");
-    topology.nodes.retain(|node| node.has_role(Role::Log) || stays(node));
-    topology
-        .nodes
-        .iter_mut()
-        .filter(|node| node.has_role(Role::View))
-        .for_each(|view| view.serves = partition(1, 1));
-}
-
-/// One node with all roles.
-fn single(topology: &mut Topology) {
-    topology.nodes.retain(|node| node.name == name("log-va"));
-    topology.datacenters.truncate(1);
-    topology.links.clear();
-    topology.nodes[0].roles = Role::ALL.into();
-    topology.nodes[0].serves = partition(1, 1);
-}
-
 /// A cluster, a bucket, and what was written.
-struct Site {
+struct BackedUpCluster {
     cluster: SimCluster,
     env: Env,
     client: Client,
@@ -64,44 +42,28 @@ struct Site {
     written: Vec<Version>,
 }
 
-fn story<F: Future<Output = Result<()>>>(
-    shape: fn(&mut Topology),
-    story: impl FnOnce(Site) -> F + Send + 'static,
-) {
-    with_large_stack(move || {
-        SimWorld::run(40, |world| async move {
-            Box::pin(story(Box::pin(Site::start(world, shape)).await?)).await
-        })
-    });
+fn run(layout: fn(&mut Topology), story: impl AsyncFnOnce(BackedUpCluster) -> Result<()>) {
+    simulate(40, async |world| story(BackedUpCluster::start(world, layout).await?).await);
 }
 
-/// Checks that something has failed with these words.
-fn fails_with<T, E: Into<anyhow::Error>>(outcome: Result<T, E>, words: &str) -> Result<()> {
-    let error = outcome.err().with_context(|| format!("no error says: {words}"))?.into();
-    ensure!(format!("{error:#}").contains(words), "the error does not say `{words}`: {error:#}");
-    Ok(())
-}
-
-/// A client, once the cluster serves.
-async fn connect(cluster: &mut SimCluster) -> Result<Client> {
-    let home = name("va");
-    let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Admin).await?;
-    checks::until_serving(&cluster.env(), &[(home, client.clone())].into(), PATIENCE).await?;
-    Ok(client)
-}
-
-impl Site {
-    async fn start(world: SimWorld, shape: fn(&mut Topology)) -> Result<Site> {
-        let mut cluster = SimCluster::start(world, 0.0, |topology| {
-            topology.verdicts.slots_log2 = 12;
+impl BackedUpCluster {
+    async fn start(world: SimWorld, layout: fn(&mut Topology)) -> Result<BackedUpCluster> {
+        let mut cluster = SimCluster::start_with(world, |topology| {
             topology.view.checkpoint = Some(20);
-            shape(topology);
+            layout(topology);
         })
         .await?;
         let env = cluster.env();
-        let client = connect(&mut cluster).await?;
-        let source = cluster.backup_source(&name("va"))?;
-        Ok(Site { cluster, store: Memory::new(&env), env, client, source, written: Vec::new() })
+        let client = cluster.admin().await?;
+        let source = cluster.backup_source("va")?;
+        Ok(BackedUpCluster {
+            cluster,
+            store: Memory::new(&env),
+            env,
+            client,
+            source,
+            written: Vec::new(),
+        })
     }
 
     /// Each write adds a fact with a blank node and a long text, and replaces a counter.
@@ -179,6 +141,13 @@ impl Site {
             .map(drop)
     }
 
+    /// Writes, and waits until the backup has the last write. Returns its version.
+    async fn write_archived(&mut self, writes: usize) -> Result<Version> {
+        let version = self.write(writes).await?;
+        self.archived().await?;
+        Ok(version)
+    }
+
     async fn catalog(&self) -> Result<Catalog> {
         Ok(Catalog::load(&self.env, &bucket(&self.store.client())).await?)
     }
@@ -188,27 +157,21 @@ impl Site {
     }
 
     async fn health(&self) -> Result<Health> {
-        Ok(diagnose(&gather(&self.client).await?.reports(&self.cluster.topology)))
+        self.cluster.health(&self.client).await
     }
 
     /// Waits for a finding with these words.
     async fn finds(&self, words: &str) -> Result<()> {
-        let findings = async || {
-            Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<String>())
-        };
-        eventually(format!("a finding says: {words}"))
-            .within(PATIENCE)
-            .sees(findings, |text| text.contains(words))
-            .await
-            .map(drop)
+        let what = format!("a finding says: {words}");
+        self.cluster
+            .until_health(&self.client, what, |health| findings(health).contains(words))
+            .await?;
+        Ok(())
     }
 
     /// Runs a drill on a store, and reports its outcome.
     async fn drill_in(&self, store: &Arc<Memory>) -> Result<Drilled> {
-        let outcome =
-            Box::pin(drill(&self.env, &self.source, &bucket(store), &self.cluster.scratch())).await;
-        report(&self.env, &self.source.log, &bucket(store), &outcome).await;
-        Ok(outcome?)
+        self.cluster.drill_and_report(&self.source, store).await
     }
 
     /// The names of the objects in a folder.
@@ -218,14 +181,10 @@ impl Site {
 
     /// Connects to the cluster that has replaced the old one, and waits until that is healthy.
     async fn reconnect(&mut self) -> Result<()> {
-        self.client = connect(&mut self.cluster).await?;
-        let findings = async || {
-            Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>())
-        };
-        eventually("the cluster is healthy")
-            .within(PATIENCE)
-            .sees(findings, Vec::is_empty)
-            .await
-            .map(drop)
+        self.client = self.cluster.admin().await?;
+        self.cluster
+            .until_health(&self.client, "it is healthy", |health| health.findings.is_empty())
+            .await?;
+        Ok(())
     }
 }

@@ -1,43 +1,37 @@
 //! A backup has one owner, whatever other clusters do with its URL.
 
-use super::{PATIENCE, Site, connect, fails_with, single, small, story};
-use anyhow::{Context, Result, ensure};
+use super::{BackedUpCluster, run};
+use anyhow::{Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::{prune, prune_discarding};
 use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_testbed::name;
+use beam_client::Position;
+use beam_disk::sim::{Loss, SimDisk};
 use beam_tests::backups::bucket;
-use beam_tests::{ms, seconds, with_large_stack};
+use beam_tests::layouts::{single_node, smallest_healthy};
+use beam_tests::{fails_with, ms, seconds, simulate};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::vitals::ApiReady;
 use beam_wire::topology::Topology;
 use std::time::Duration;
 
 /// A story of two clusters that share nothing but a store. The second is a single node.
-fn two_sites<F>(shape: fn(&mut Topology), story: impl FnOnce(Site, Site) -> F + Send + 'static)
-where
-    F: Future<Output = Result<()>>,
-{
-    with_large_stack(move || {
-        SimWorld::run(40, |world| async move {
-            let mut second = Box::pin(Site::start(SimWorld::new(41), single)).await?;
-            let first = Box::pin(Site::start(world, shape)).await?;
-            second.store = first.store.client();
-            Box::pin(story(first, second)).await
-        })
+fn run_two(
+    layout: fn(&mut Topology),
+    story: impl AsyncFnOnce(BackedUpCluster, BackedUpCluster) -> Result<()>,
+) {
+    simulate(40, async |world| {
+        let mut second = BackedUpCluster::start(SimWorld::new(41), single_node).await?;
+        let first = BackedUpCluster::start(world, layout).await?;
+        second.store = first.store.client();
+        story(first, second).await
     });
 }
 
-impl Site {
-    pub async fn write_archived(&mut self, writes: usize) -> Result<()> {
-        self.write(writes).await?;
-        self.archived().await
-    }
-
-    /// Becomes a plain restore of the backup, which must have all writes of another site.
-    async fn succeed(&mut self, other: &Site) -> Result<()> {
+impl BackedUpCluster {
+    /// Becomes a plain restore of the backup, which must have all writes of another cluster.
+    async fn succeed(&mut self, other: &BackedUpCluster) -> Result<()> {
         self.restore(Goal::Latest, |_| {}).await?;
         self.written.clone_from(&other.written);
         self.has(self.written.len()).await
@@ -50,23 +44,19 @@ impl Site {
             .map(drop)?)
     }
 
-    fn log_snapshot(&self) -> Result<SimDisk> {
-        Ok(self.cluster.disk(&name("log-va")).context("a disk")?.copy())
-    }
-
     /// Starts a single node from a copy of a log.
     async fn start_with(&mut self, log: SimDisk) -> Result<()> {
         self.cluster.lose_everything(|_| {}).await?;
-        self.cluster.set_disk(&name("log-va"), log);
-        self.cluster.return_datacenter(&name("va")).await?;
-        self.client = connect(&mut self.cluster).await?;
+        self.cluster.set_disk("log-va", log);
+        self.cluster.return_datacenter("va").await?;
+        self.client = self.cluster.admin().await?;
         Ok(())
     }
 }
 
 #[test]
 fn a_restored_test_copy_takes_nothing_from_a_live_owner() {
-    two_sites(single, |mut production, mut staging| async move {
+    run_two(single_node, async |mut production, mut staging| {
         let writer = production.follow();
         production.write_archived(3).await?;
         staging.succeed(&production).await?;
@@ -91,7 +81,7 @@ fn a_restored_test_copy_takes_nothing_from_a_live_owner() {
 
 #[test]
 fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
-    two_sites(small, |mut old, mut new| async move {
+    run_two(smallest_healthy, async |mut old, mut new| {
         let _old_writer = old.follow();
         old.write_archived(3).await?;
         old.store.fail(100);
@@ -101,15 +91,15 @@ fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
 
         // The log node that takes this client's writes misses the writer's report.
         let unarchived = old.write(2).await?;
-        old.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
+        old.cluster.kill_node("log-va", Loss::Unsynced).await;
         old.store.fail(0);
         old.finds("is fenced").await?;
-        old.cluster.start_node(&name("log-va")).await?;
+        old.cluster.start_node("log-va").await?;
         old.env.sleep(seconds(5)).await;
-        old.cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
-        old.cluster.return_datacenter(&name("va")).await?;
+        old.cluster.lose_datacenter("va", Loss::Unsynced).await;
+        old.cluster.return_datacenter("va").await?;
         old.has(5).await?;
-        fails_with(old.client.version_of(beam_wire::Position::Latest).await, "is fenced")?;
+        fails_with(old.client.version_of(Position::Latest).await, "is fenced")?;
         fails_with(old.write(1).await, "is fenced")?;
         fails_with(old.client.check_ready(ApiReady::Write).await, "is fenced")?;
         new.client.check_ready(ApiReady::Write).await?;
@@ -124,13 +114,13 @@ fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
         old.env.sleep(seconds(3)).await;
         old.write(1).await?;
         old.has(6).await?;
-        new.write_archived(1).await
+        new.write_archived(1).await.map(drop)
     });
 }
 
 #[test]
 fn a_backup_is_taken_over_and_back_and_pruning_spares_the_other_branch() {
-    two_sites(single, |mut first, mut second| async move {
+    run_two(single_node, async |mut first, mut second| {
         let _writer = first.follow();
         first.write_archived(3).await?;
         second.succeed(&first).await?;
@@ -166,10 +156,10 @@ fn a_backup_is_taken_over_and_back_and_pruning_spares_the_other_branch() {
 
 #[test]
 fn a_clone_archives_nothing_beside_its_original() {
-    two_sites(single, |mut original, mut clone| async move {
+    run_two(single_node, async |mut original, mut clone| {
         let writer = original.follow();
         original.write_archived(2).await?;
-        clone.start_with(original.log_snapshot()?).await?;
+        clone.start_with(original.cluster.log_disk("log-va").copy()).await?;
         let _clone_writer = clone.follow();
         clone.finds("was found alive").await?;
 
@@ -184,19 +174,19 @@ fn a_clone_archives_nothing_beside_its_original() {
 
 #[test]
 fn only_the_original_continues_a_backup_after_both_logs_were_truncated() {
-    two_sites(single, |mut original, mut clone| async move {
+    run_two(single_node, async |mut original, mut clone| {
         let writer = original.follow();
         original.write_archived(2).await?;
-        clone.start_with(original.log_snapshot()?).await?;
+        clone.start_with(original.cluster.log_disk("log-va").copy()).await?;
         original.write_archived(2).await?;
         drop(writer);
         original.env.sleep(seconds(10)).await;
         original.write(1).await?;
         original.add_base().await?;
 
-        for site in [&mut original, &mut clone] {
-            let newest = site.write(45).await?;
-            site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+        for story in [&mut original, &mut clone] {
+            let newest = story.write(45).await?;
+            story.cluster.truncate_log(&story.client, newest.index.0 - 21).await?;
         }
         fails_with(clone.add_base().await, "nothing shows that it had that version")?;
         original.add_base().await?;
@@ -206,95 +196,90 @@ fn only_the_original_continues_a_backup_after_both_logs_were_truncated() {
 
 #[test]
 fn a_truncation_while_a_new_writer_waits_for_the_last_one_does_not_refuse_the_owner() {
-    story(single, |mut site| async move {
-        let writer = site.follow();
-        site.write_archived(2).await?;
-        site.write_archived(2).await?;
+    run(single_node, async |mut story| {
+        let writer = story.follow();
+        story.write_archived(2).await?;
+        story.write_archived(2).await?;
 
         // The log node forgets the writer, and its last report, which is not on the disk yet.
         drop(writer);
-        site.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
-        site.cluster.start_node(&name("log-va")).await?;
-        site.has(4).await?;
-        let newest = site.write(45).await?;
-        site.env.sleep(seconds(10)).await;
-        let reported = site.backup().await?.report.archived;
+        story.cluster.restart_node("log-va", Loss::Unsynced).await?;
+        story.has(4).await?;
+        let newest = story.write(45).await?;
+        story.env.sleep(seconds(10)).await;
+        let reported = story.backup().await?.report.archived;
         ensure!(
-            reported < site.catalog().await?.newest(),
+            reported < story.catalog().await?.newest(),
             "the log node still knows the end of the backup"
         );
 
         // The new writer finds the backup's last entry in the log, puts its claim, and has not
         // signed when the entry goes.
-        let with_claim = site.objects_in("owner/").len() + 1;
-        let _writer = site.follow();
-        site.env.sleep(seconds(3)).await;
-        assert_eq!(site.objects_in("owner/").len(), with_claim);
-        site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
-        assert_eq!(site.objects_in("owner/").len(), with_claim);
+        let with_claim = story.objects_in("owner/").len() + 1;
+        let _writer = story.follow();
+        story.env.sleep(seconds(3)).await;
+        assert_eq!(story.objects_in("owner/").len(), with_claim);
+        story.cluster.truncate_log(&story.client, newest.index.0 - 21).await?;
+        assert_eq!(story.objects_in("owner/").len(), with_claim);
 
-        site.archived().await?;
-        site.drill_in(&site.store).await.map(drop)
+        story.archived().await?;
+        story.drill_in(&story.store).await.map(drop)
     });
 }
 
 #[test]
 fn a_log_node_with_a_new_disk_does_not_hide_what_the_others_know_of_the_backup() {
-    story(
-        |_| {},
-        |mut site| async move {
-            let writer = site.follow();
-            site.write_archived(2).await?;
-            site.write_archived(2).await?;
-            drop(writer);
-            site.env.sleep(seconds(10)).await;
-            let newest = site.write(45).await?;
-            site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+    run(smallest_healthy, async |mut story| {
+        let writer = story.follow();
+        story.write_archived(2).await?;
+        story.write_archived(2).await?;
+        drop(writer);
+        story.env.sleep(seconds(10)).await;
+        let newest = story.write(45).await?;
+        story.cluster.truncate_log(&story.client, newest.index.0 - 21).await?;
 
-            // After their restarts, only the files of two nodes show that the backup is of this
-            // cluster.
-            for node in ["log-va", "log-or", "log-ie"].map(name) {
-                site.cluster.kill_node(&node, Loss::Nothing).await;
-                if node == name("log-ie") {
-                    site.cluster
-                        .set_disk(&node, SimDisk::new(&site.env, SimDiskOptions::default()));
-                }
-                site.cluster.start_node(&node).await?;
-                site.env.sleep(seconds(10)).await;
+        // After their restarts, only the files of two nodes show that the backup is of this
+        // cluster.
+        for node in ["log-va", "log-or", "log-ie"] {
+            story.cluster.kill_node(node, Loss::Nothing).await;
+            if node == "log-ie" {
+                story.cluster.wipe_logs(&[node]);
             }
+            story.cluster.start_node(node).await?;
+            story.env.sleep(seconds(10)).await;
+        }
 
-            let _writer = site.follow();
-            site.write_archived(1).await?;
-            site.drill_in(&site.store).await.map(drop)
-        },
-    );
+        let _writer = story.follow();
+        story.write_archived(1).await?;
+        story.drill_in(&story.store).await.map(drop)
+    });
 }
 
 #[test]
 fn a_disk_that_is_put_back_under_a_running_writer_archives_nothing() {
-    story(single, |mut site| async move {
-        let _writer = site.follow();
-        site.write_archived(2).await?;
-        let snapshot = site.log_snapshot()?;
-        site.write_archived(10).await?;
+    run(single_node, async |mut story| {
+        let _writer = story.follow();
+        story.write_archived(2).await?;
+        let snapshot = story.cluster.log_disk("log-va").copy();
+        story.write_archived(10).await?;
 
         // Without its bucket, the writer goes on reporting what it has archived.
-        site.store.fail(100);
-        site.start_with(snapshot).await?;
-        let version = site.write(1).await?;
-        fails_with(site.client.within(seconds(10)).archived(version).await, "no backup has it")?;
-        site.store.fail(0);
-        site.finds("put back to an earlier state").await?;
-        fails_with(site.drill_in(&site.store).await, "differs from the live data")?;
+        story.store.fail(100);
+        story.start_with(snapshot).await?;
+        let version = story.write(1).await?;
+        fails_with(story.client.within(seconds(10)).archived(version).await, "no backup has it")?;
+        story.store.fail(0);
+        story.finds("put back to an earlier state").await?;
+        fails_with(story.drill_in(&story.store).await, "differs from the live data")?;
 
-        site.restore(Goal::Latest, |_| {}).await?;
-        site.has(12).await
+        story.restore(Goal::Latest, |_| {}).await?;
+        story.has(12).await
     });
 }
 
 #[test]
 fn of_two_databases_that_begin_at_one_url_one_gets_it() {
-    two_sites(single, |mut first, mut second| async move {
+    run_two(single_node, async |mut first, mut second| {
         first.write(1).await?;
         second.write(3).await?;
         for delay in 0..12 {
@@ -316,51 +301,50 @@ fn of_two_databases_that_begin_at_one_url_one_gets_it() {
 
 #[test]
 fn a_writer_outlives_restores_and_a_restored_cluster_expects_one() {
-    story(single, |mut site| async move {
-        site.write(1).await?;
-        let writer = site.follow();
-        site.archived().await?;
-        site.write_archived(4).await?;
-        for version in [site.written[2], site.written[3]] {
-            site.restore(Goal::Index(Some(version.epoch), version.index), |_| {}).await?;
-            site.client
-                .archived(site.client.version_of(beam_wire::Position::Latest).await?.version)
-                .await?;
+    run(single_node, async |mut story| {
+        story.write(1).await?;
+        let writer = story.follow();
+        story.archived().await?;
+        story.write_archived(4).await?;
+        for version in [story.written[2], story.written[3]] {
+            story.restore(Goal::Index(Some(version.epoch), version.index), |_| {}).await?;
+            story.client.archived(story.client.version_of(Position::Latest).await?.version).await?;
         }
 
         drop(writer);
-        site.restore(Goal::Latest, |_| {}).await?;
-        site.has(4).await?;
-        site.finds("no writer has continued").await?;
-        site.cluster.forget_backup().await?;
-        site.reconnect().await
+        story.restore(Goal::Latest, |_| {}).await?;
+        story.has(4).await?;
+        story.finds("no writer has continued").await?;
+        story.cluster.forget_backup().await?;
+        story.reconnect().await
     });
 }
 
 #[test]
 fn a_single_update_works_beside_a_busy_writer() {
-    story(single, |mut site| async move {
-        let _writer = site.follow();
-        site.write_archived(1).await?;
+    run(single_node, async |mut story| {
+        let _writer = story.follow();
+        story.write_archived(1).await?;
         let writing = async {
             for number in 0..30 {
                 let update = format!("INSERT DATA {{ <urn:s> <urn:p> {number} }}");
-                site.client
+                story
+                    .client
                     .within(seconds(10))
-                    .archived(site.client.update(&update).await?.version)
+                    .archived(story.client.update(&update).await?.version)
                     .await?;
             }
             anyhow::Ok(())
         };
         let updating = async {
             for _ in 0..4 {
-                site.env.sleep(seconds(3)).await;
-                site.add_base().await?;
+                story.env.sleep(seconds(3)).await;
+                story.add_base().await?;
             }
             Ok(())
         };
         tokio::try_join!(writing, updating)?;
-        ensure!(site.drill_in(&site.store).await?.facts == 32);
+        ensure!(story.drill_in(&story.store).await?.facts == 32);
         Ok(())
     });
 }

@@ -1,6 +1,6 @@
 //! Pruning keeps every kept time restorable.
 
-use super::{Site, single, story};
+use super::{BackedUpCluster, run};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::{Catalog, Goal};
@@ -8,14 +8,14 @@ use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::restore::{ViewTarget, restore_view};
 use beam_backup::continuous::verify::verify;
 use beam_backup::continuous::writer::WriterOptions;
-use beam_testbed::partition;
 use beam_tests::backups::bucket;
-use beam_tests::{ms, seconds};
+use beam_tests::layouts::single_node;
+use beam_tests::{ms, partition, seconds};
 use beam_wire::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 
-impl Site {
+impl BackedUpCluster {
     /// Three bases, each followed by twelve small chunks, which are combined. Returns a time after
     /// each base.
     async fn three_days(&mut self) -> Result<[Timestamp; 3]> {
@@ -52,24 +52,25 @@ impl Site {
 
 #[test]
 fn pruning_that_is_killed_at_any_step_keeps_the_kept_times() {
-    story(single, |mut site| async move {
-        let [first, second, _] = site.three_days().await?;
-        site.store.objects().insert("log/notes.txt".into(), "not ours".into());
+    run(single_node, async |mut story| {
+        let [first, second, _] = story.three_days().await?;
+        story.store.objects().insert("log/notes.txt".into(), "not ours".into());
         // The period of an idle database ends at its last write.
-        site.env.sleep(seconds(300)).await;
+        story.env.sleep(seconds(300)).await;
         let keep =
-            site.catalog().await?.timeline(&[]).runs[0].time().context("a write")?.since(second);
-        let before = site.store.objects().clone();
-        let plan = prune(&site.env, &bucket(&site.store), keep, true).await?;
+            story.catalog().await?.timeline(&[]).runs[0].time().context("a write")?.since(second);
+        let before = story.store.objects().clone();
+        let plan = prune(&story.env, &bucket(&story.store), keep, true).await?;
         ensure!(
-            plan.bases == 1 && plan.objects > 24 && *site.store.objects() == before,
+            plan.bases == 1 && plan.objects > 24 && *story.store.objects() == before,
             "{plan:?}"
         );
-        let whole = site.store.copy();
-        assert_eq!(prune(&site.env, &bucket(&whole), keep, false).await?, plan);
+        let whole = story.store.copy();
+        assert_eq!(prune(&story.env, &bucket(&whole), keep, false).await?, plan);
         ensure!(whole.objects().contains_key("log/notes.txt"));
         ensure!(
-            site.can_restore(&whole, first)
+            story
+                .can_restore(&whole, first)
                 .await
                 .unwrap_err()
                 .to_string()
@@ -77,37 +78,38 @@ fn pruning_that_is_killed_at_any_step_keeps_the_kept_times() {
         );
 
         for steps in 0..whole.requests() {
-            let store = site.store.copy();
+            let store = story.store.copy();
             store.cut_after(Some(steps));
-            let is_complete = prune(&site.env, &bucket(&store), keep, false).await.is_ok();
+            let is_complete = prune(&story.env, &bucket(&store), keep, false).await.is_ok();
             store.cut_after(None);
-            site.can_restore(&store, second)
+            story
+                .can_restore(&store, second)
                 .await
                 .with_context(|| format!("after {steps} steps"))?;
-            prune(&site.env, &bucket(&store), keep, false).await?;
+            prune(&story.env, &bucket(&store), keep, false).await?;
             ensure!(*store.objects() == *whole.objects(), "after {steps} steps");
             if is_complete {
                 break;
             }
         }
-        site.store = whole;
-        site.restore(Goal::Time(second), |_| {}).await?;
-        site.has(14).await
+        story.store = whole;
+        story.restore(Goal::Time(second), |_| {}).await?;
+        story.has(14).await
     });
 }
 
 #[test]
 fn pruning_deletes_nothing_if_a_kept_base_is_incomplete() {
-    story(single, |mut site| async move {
-        site.three_days().await?;
-        site.store.objects().retain(|name, _| !name.starts_with("segments/"));
-        let before = site.store.objects().clone();
-        let error = prune(&site.env, &bucket(&site.store), Duration::ZERO, false)
+    run(single_node, async |mut story| {
+        story.three_days().await?;
+        story.store.objects().retain(|name, _| !name.starts_with("segments/"));
+        let before = story.store.objects().clone();
+        let error = prune(&story.env, &bucket(&story.store), Duration::ZERO, false)
             .await
             .unwrap_err()
             .to_string();
         ensure!(
-            error.contains("nothing was deleted") && *site.store.objects() == before,
+            error.contains("nothing was deleted") && *story.store.objects() == before,
             "{error}"
         );
         Ok(())
@@ -116,15 +118,15 @@ fn pruning_deletes_nothing_if_a_kept_base_is_incomplete() {
 
 #[test]
 fn a_restore_or_a_base_that_races_with_pruning_is_complete_or_refused() {
-    story(single, |mut site| async move {
-        site.three_days().await?;
-        let (original, oldest) = (site.store.clone(), site.catalog().await?.bases[0]);
-        let (scratch, cluster) = (site.cluster.scratch(), site.cluster.topology.cluster.clone());
+    run(single_node, async |mut story| {
+        story.three_days().await?;
+        let (original, oldest) = (story.store.clone(), story.catalog().await?.bases[0]);
+        let (scratch, cluster) = (story.cluster.scratch(), story.cluster.topology.cluster.clone());
         let (mut restored, mut refused) = (0, 0);
         for round in 0..30 {
-            site.write(1).await?;
-            site.store = original.copy();
-            let (env, bucket) = (&site.env, bucket(&site.store));
+            story.write(1).await?;
+            story.store = original.copy();
+            let (env, bucket) = (&story.env, bucket(&story.store));
             let directory = scratch.directory.join(round.to_string());
             let target = ViewTarget {
                 cluster: cluster.clone(),
@@ -141,7 +143,7 @@ fn a_restore_or_a_base_that_races_with_pruning_is_complete_or_refused() {
                 prune(env, &bucket, Duration::ZERO, false).await
             };
             let (outcome, pruned, based) =
-                tokio::join!(Box::pin(restoring), Box::pin(pruning), Box::pin(site.add_base()));
+                tokio::join!(Box::pin(restoring), Box::pin(pruning), Box::pin(story.add_base()));
             pruned?;
             based?;
             match outcome.map_err(|error| error.to_string()) {
@@ -149,7 +151,8 @@ fn a_restore_or_a_base_that_races_with_pruning_is_complete_or_refused() {
                 Err(error) if error.contains(&oldest.object()) => refused += 1,
                 Err(error) => anyhow::bail!("round {round}: {error}"),
             }
-            site.can_restore(&site.store, site.moment().await)
+            story
+                .can_restore(&story.store, story.moment().await)
                 .await
                 .with_context(|| format!("round {round}"))?;
         }

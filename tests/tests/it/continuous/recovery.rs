@@ -1,6 +1,6 @@
 //! A recovery of the log counts the backup as a copy.
 
-use super::{PATIENCE, Site, single, small, story};
+use super::{BackedUpCluster, PATIENCE, run};
 use anyhow::{Context, Result};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys};
@@ -9,17 +9,18 @@ use beam_backup::continuous::recovery::{BackupCopy, BackupState, check_backups, 
 use beam_disk::sim::Loss;
 use beam_log::recovery::conduct::survey;
 use beam_log::recovery::plan::plan;
-use beam_testbed::name;
 use beam_tests::backups::{URL, bucket};
+use beam_tests::layouts::{single_node, smallest_healthy};
 use beam_tests::recover::recover;
-use beam_tests::seconds;
+use beam_tests::{name, seconds};
+use beam_wire::ClientRole;
 
-impl Site {
+impl BackedUpCluster {
     async fn lose_all_but_va(&mut self) -> Result<()> {
         for datacenter in ["or", "ie"] {
-            self.cluster.lose_datacenter(&name(datacenter), Loss::Unsynced).await;
+            self.cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
         }
-        self.cluster.return_datacenter(&name("va")).await?;
+        self.cluster.return_datacenter("va").await?;
         // No plan is made while a leader was heard recently.
         self.env.sleep(seconds(11)).await;
         Ok(())
@@ -38,70 +39,66 @@ impl Site {
 
 #[test]
 fn a_survivor_that_lacks_archived_writes_is_restored_instead() {
-    story(small, |mut site| async move {
-        site.source = site.cluster.backup_source(&name("or"))?;
-        site.client =
-            site.cluster.client(&name("or"), &[name("or")], beam_wire::ClientRole::Admin).await?;
-        let writer = site.follow();
-        site.write(3).await?;
-        site.archived().await?;
-        site.env.sleep(seconds(2)).await;
-        site.cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
-        let archived = site.write(5).await?;
-        site.archived().await?;
+    run(smallest_healthy, async |mut story| {
+        story.source = story.cluster.backup_source("or")?;
+        story.client = story.cluster.client_in("or", ClientRole::Admin).await?;
+        let writer = story.follow();
+        story.write_archived(3).await?;
+        story.env.sleep(seconds(2)).await;
+        story.cluster.lose_datacenter("va", Loss::Unsynced).await;
+        let archived = story.write_archived(5).await?;
         drop(writer);
-        site.source = site.cluster.backup_source(&name("va"))?;
-        site.lose_all_but_va().await?;
+        story.source = story.cluster.backup_source("va")?;
+        story.lose_all_but_va().await?;
 
         let known =
-            site.source.log.backups(site.env.now() + seconds(2)).await?.backups.remove(0).report;
+            story.source.log.backups(story.env.now() + seconds(2)).await?.backups.remove(0).report;
         assert!(
             known.url == URL && known.archived < Some(archived),
             "the report is not stale: {known:?}"
         );
-        let backup = site.compare_with_recovery(bucket(&site.store)).await?;
+        let backup = story.compare_with_recovery(bucket(&story.store)).await?;
         assert!(
             matches!(backup.state, BackupState::Ahead { newest, .. } if newest == archived),
             "{backup}"
         );
-        let without_key = Bucket::new(URL, site.store.clone(), Keys::of(&[]));
-        assert_eq!(site.compare_with_recovery(without_key).await?, backup);
+        let without_key = Bucket::new(URL, story.store.clone(), Keys::of(&[]));
+        assert_eq!(story.compare_with_recovery(without_key).await?, backup);
         let refusal = check_backups(&[backup]).unwrap_err().to_string();
         assert!(refusal.contains("--restore-from s3://backups/db"), "{refusal}");
 
-        let without_bases = site.store.copy();
+        let without_bases = story.store.copy();
         without_bases.objects().retain(|object, _| !object.starts_with("bases/"));
-        let backup = site.compare_with_recovery(bucket(&without_bases)).await?;
+        let backup = story.compare_with_recovery(bucket(&without_bases)).await?;
         assert_eq!(backup.state, BackupState::NotRestorable { newest: archived });
 
-        site.restore(Goal::Latest, single).await?;
-        site.has(8).await
+        story.restore(Goal::Latest, single_node).await?;
+        story.has(8).await
     });
 }
 
 #[test]
 fn a_survivor_with_all_archived_writes_is_recovered_once_the_backup_can_be_read() {
-    story(small, |mut site| async move {
-        let _writer = site.follow();
-        let archived = site.write(3).await?;
-        site.archived().await?;
-        site.lose_all_but_va().await?;
+    run(smallest_healthy, async |mut story| {
+        let _writer = story.follow();
+        let archived = story.write_archived(3).await?;
+        story.lose_all_but_va().await?;
 
-        let unreachable = site.store.client();
+        let unreachable = story.store.client();
         unreachable.cut_after(Some(0));
-        for store in [unreachable, Memory::new(&site.env)] {
-            let backup = site.compare_with_recovery(bucket(&store)).await?;
+        for store in [unreachable, Memory::new(&story.env)] {
+            let backup = story.compare_with_recovery(bucket(&store)).await?;
             assert!(matches!(backup.state, BackupState::Unreadable { .. }), "{backup}");
         }
-        let backup = site.compare_with_recovery(bucket(&site.store)).await?;
+        let backup = story.compare_with_recovery(bucket(&story.store)).await?;
         assert!(
             matches!(backup.state, BackupState::Covered { newest } if newest >= archived),
             "{backup}"
         );
 
-        recover(&mut site.cluster, &name("va"), PATIENCE).await?;
-        site.has(3).await?;
-        site.write(1).await?;
-        site.archived().await
+        recover(&mut story.cluster, &name("va"), PATIENCE).await?;
+        story.has(3).await?;
+        story.write(1).await?;
+        story.archived().await
     });
 }

@@ -1,6 +1,6 @@
 //! Damage and changed keys: what still restores, what the status says, and what a writer repairs.
 
-use super::{fails_with, single, story};
+use super::run;
 use anyhow::{Context, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys};
@@ -11,7 +11,8 @@ use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::verify::verify;
 use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_tests::backups::{URL, bucket};
-use beam_tests::seconds;
+use beam_tests::layouts::single_node;
+use beam_tests::{fails_with, seconds};
 use std::time::Duration;
 
 fn flip_a_bit(store: &Memory, name: &str) {
@@ -22,22 +23,21 @@ fn flip_a_bit(store: &Memory, name: &str) {
 
 #[test]
 fn no_record_sign_or_manifest_decides_a_restore() {
-    story(single, |mut site| async move {
-        site.write(3).await?;
-        site.add_base().await?;
-        site.restore(Goal::Latest, |_| {}).await?;
-        let last = site.write(2).await?;
-        Box::pin(update(&site.env, &site.source, &bucket(&site.store), &WriterOptions::default()))
-            .await?;
+    run(single_node, async |mut story| {
+        story.write(3).await?;
+        story.add_base().await?;
+        story.restore(Goal::Latest, |_| {}).await?;
+        let last = story.write(2).await?;
+        story.cluster.update_backup(&story.source, &story.store).await?;
 
         for name in
-            ["epochs/", "owner/", "bases/"].into_iter().flat_map(|folder| site.objects_in(folder))
+            ["epochs/", "owner/", "bases/"].into_iter().flat_map(|folder| story.objects_in(folder))
         {
-            let store = site.store.copy();
+            let store = story.store.copy();
             flip_a_bit(&store, &name);
-            assert_eq!(site.drill_in(&store).await.context(name.clone())?.version, last);
+            assert_eq!(story.drill_in(&store).await.context(name.clone())?.version, last);
             store.objects().remove(&name);
-            assert_eq!(site.drill_in(&store).await.context(name)?.version, last);
+            assert_eq!(story.drill_in(&store).await.context(name)?.version, last);
         }
         Ok(())
     });
@@ -45,79 +45,79 @@ fn no_record_sign_or_manifest_decides_a_restore() {
 
 #[test]
 fn a_writer_replaces_whatever_folder_is_lost() {
-    story(single, |mut site| async move {
-        let _writer = site.follow();
+    run(single_node, async |mut story| {
+        let _writer = story.follow();
         for folder in ["segments/", "bases/", "log/", "epochs/", "owner/"] {
-            site.write_archived(2).await?;
-            site.store.objects().retain(|name, _| !name.starts_with(folder));
-            site.env.sleep(seconds(35)).await;
-            ensure!(!site.objects_in(folder).is_empty(), "{folder} is not written again");
+            story.write_archived(2).await?;
+            story.store.objects().retain(|name, _| !name.starts_with(folder));
+            story.env.sleep(seconds(35)).await;
+            ensure!(!story.objects_in(folder).is_empty(), "{folder} is not written again");
             assert_eq!(
-                Some(&site.drill_in(&site.store).await.context(folder)?.version),
-                site.written.last()
+                Some(&story.drill_in(&story.store).await.context(folder)?.version),
+                story.written.last()
             );
-            prune(&site.env, &bucket(&site.store), seconds(3600), false).await.context(folder)?;
+            prune(&story.env, &bucket(&story.store), seconds(3600), false).await.context(folder)?;
         }
-        site.reconnect().await
+        story.reconnect().await
     });
 }
 
 #[test]
 fn a_failed_drill_leads_to_a_base_without_the_damaged_part() {
-    story(single, |mut site| async move {
-        site.write(25).await?;
-        let _writer = site.follow();
-        site.archived().await?;
-        site.objects_in("segments/").iter().for_each(|part| flip_a_bit(&site.store, part));
-        fails_with(site.drill_in(&site.store).await, "is damaged")?;
-        site.write_archived(1).await?;
-        assert_eq!(site.catalog().await?.bases.len(), 2, "an archived write waits for the repair");
-        site.drill_in(&site.store).await?;
+    run(single_node, async |mut story| {
+        story.write(25).await?;
+        let _writer = story.follow();
+        story.archived().await?;
+        story.objects_in("segments/").iter().for_each(|part| flip_a_bit(&story.store, part));
+        fails_with(story.drill_in(&story.store).await, "is damaged")?;
+        story.write_archived(1).await?;
+        assert_eq!(story.catalog().await?.bases.len(), 2, "an archived write waits for the repair");
+        story.drill_in(&story.store).await?;
 
-        site.write(1).await?;
-        site.add_base().await?;
-        site.drill_in(&site.store).await?;
-        site.reconnect().await
+        story.write(1).await?;
+        story.add_base().await?;
+        story.drill_in(&story.store).await?;
+        story.reconnect().await
     });
 }
 
 #[test]
 fn a_drill_that_cannot_run_backs_off_and_is_a_finding() {
-    story(single, |mut site| async move {
+    run(single_node, async |mut story| {
         let file = tempfile::NamedTempFile::new()?;
-        let scratch = Scratch { directory: file.path().into(), ..site.cluster.scratch() };
+        let scratch = Scratch { directory: file.path().into(), ..story.cluster.scratch() };
         let options =
             WriterOptions { drill: Some((seconds(86_400), scratch)), ..WriterOptions::default() };
-        let _writer = site.cluster.start_writer(&site.source, &site.store, options);
-        site.write_archived(1).await?;
-        site.env.sleep(seconds(80)).await;
-        site.finds("the drill cannot run").await?;
+        let _writer = story.cluster.start_writer(&story.source, &story.store, options);
+        story.write_archived(1).await?;
+        story.env.sleep(seconds(80)).await;
+        story.finds("the drill cannot run").await?;
         // The base has left one pin, and each drill another.
-        assert_eq!(site.objects_in("pins/").len(), 3);
+        assert_eq!(story.objects_in("pins/").len(), 3);
         Ok(())
     });
 }
 
 #[test]
 fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
-    story(single, |mut site| async move {
-        let env = site.env.clone();
-        let source = site.source.clone();
-        let store = site.store.clone();
+    run(single_node, async |mut story| {
+        let env = story.env.clone();
+        let source = story.source.clone();
+        let store = story.store.clone();
         let keys = |keys: &[u8]| Keys::of(&Vec::from_iter(keys.iter().map(|key| [*key; 32])));
         let with = |some: &[u8]| Bucket::new(URL, store.clone(), keys(some));
         let back_up = async |some: &[u8]| {
             Box::pin(update(&env, &source, &with(some), &WriterOptions::default())).await
         };
 
-        site.write(3).await?;
+        story.write(3).await?;
         back_up(&[1]).await?;
-        let added_at = site.write(1).await?;
+        let added_at = story.write(1).await?;
         back_up(&[1]).await?;
         fails_with(back_up(&[7]).await, "another key")?;
         back_up(&[1, 7]).await?;
         assert_eq!(
-            Box::pin(drill(&env, &source, &with(&[7]), &site.cluster.scratch())).await?.version,
+            Box::pin(drill(&env, &source, &with(&[7]), &story.cluster.scratch())).await?.version,
             added_at
         );
 
@@ -125,7 +125,7 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
             .await
             .context("the drill has left a pin of its key")?;
 
-        let last = site.write(2).await?;
+        let last = story.write(2).await?;
         fails_with(back_up(&[7]).await, "--drop-keys")?;
         let dropping = WriterOptions { drop_keys: true, ..WriterOptions::default() };
         Box::pin(update(&env, &source, &with(&[7]), &dropping)).await?;
@@ -138,29 +138,29 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
                 by_key[&keys(&[key]).ids()[0]].iter().map(|period| period.first..=period.last),
             )
         };
-        assert_eq!(restores(1), [site.written[2].index..=added_at.index]);
+        assert_eq!(restores(1), [story.written[2].index..=added_at.index]);
         assert_eq!(restores(7), [added_at.index..=last.index]);
 
-        site.restore(Goal::Latest, |_| {}).await?;
-        site.has(6).await
+        story.restore(Goal::Latest, |_| {}).await?;
+        story.has(6).await
     });
 }
 
 #[test]
 fn an_idle_backup_that_is_uploaded_again_needs_no_older_object() {
-    story(single, |mut site| async move {
-        site.write(25).await?;
+    run(single_node, async |mut story| {
+        story.write(25).await?;
         let options =
             WriterOptions { reupload_after: Some(seconds(70)), ..WriterOptions::default() };
-        let writer = site.cluster.start_writer(&site.source, &site.store, options);
-        site.archived().await?;
-        let older = site.objects_in("");
-        site.env.sleep(seconds(90)).await;
+        let writer = story.cluster.start_writer(&story.source, &story.store, options);
+        story.archived().await?;
+        let older = story.objects_in("");
+        story.env.sleep(seconds(90)).await;
         drop(writer);
 
-        prune(&site.env, &bucket(&site.store), Duration::ZERO, false).await?;
-        site.store.objects().retain(|name, _| !older.contains(name));
-        site.restore(Goal::Latest, |_| {}).await?;
-        site.has(25).await
+        prune(&story.env, &bucket(&story.store), Duration::ZERO, false).await?;
+        story.store.objects().retain(|name, _| !older.contains(name));
+        story.restore(Goal::Latest, |_| {}).await?;
+        story.has(25).await
     });
 }

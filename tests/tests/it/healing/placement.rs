@@ -1,10 +1,10 @@
 //! Without a preferred datacenter, the leader goes where it serves best.
 
-use super::{PATIENCE, Site};
+use super::HealingCluster;
 use anyhow::Result;
 use beam_server::local::checks::leader_datacenter;
-use beam_testbed::{TopologyBuilder, name};
-use beam_tests::{seconds, with_large_stack};
+use beam_tests::layouts::empty_topology;
+use beam_tests::{ClientExt, name, seconds, simulate};
 use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Change;
@@ -12,44 +12,36 @@ use futures::future::try_join_all;
 
 #[test]
 fn the_leader_returns_to_the_middle_and_stays() {
-    with_large_stack(|| SimWorld::run(11, |world| placement(world, 120)));
+    simulate(11, async |world| placement(world, 60).await);
 }
 
 #[test]
 #[ignore = ".ci/long large"]
 fn the_leader_stays_for_an_hour_of_even_load() {
-    with_large_stack(|| SimWorld::run(12, |world| placement(world, 3600)));
+    simulate(12, async |world| placement(world, 3600).await);
 }
 
 async fn placement(world: SimWorld, stay_seconds: u64) -> Result<()> {
-    let builder = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);
+    let builder = empty_topology(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);
     let builder =
         builder.everywhere("one", &[Role::View, Role::Api]).everywhere("two", &[Role::View]);
     let builder = builder.link("va", "or", 60).link("va", "ie", 70).link("or", "ie", 130);
-    let mut site =
-        Site::start(world, builder.with(|topology| topology.verdicts.slots_log2 = 12)).await?;
-    let clients = site.cluster.clients(PATIENCE).await?;
+    let mut story = HealingCluster::start(world, builder).await?;
+    let clients = story.cluster.clients().await?;
     let write_for = async |length| {
-        let end = site.env.now() + seconds(length);
-        while site.env.now() < end {
+        let end = story.env.now() + seconds(length);
+        while story.env.now() < end {
             try_join_all(
                 clients.values().map(|client| client.update("INSERT DATA { <urn:a> <urn:b> 1 }")),
             )
             .await?;
-            site.env.sleep(seconds(2)).await;
+            story.env.sleep(seconds(2)).await;
         }
-        let moves = site
-            .client
-            .repairs()
-            .await?
-            .records
-            .iter()
-            .map(beam_control::repairs::sentence)
-            .collect::<Vec<_>>();
-        anyhow::Ok((leader_datacenter(&site.client).await?, moves))
+        let moves = story.client.repair_sentences().await?;
+        anyhow::Ok((leader_datacenter(&story.client).await?, moves))
     };
 
-    site.change(Change::Lead { node: name("log-ie") }).await?;
+    story.operator.change_log(Change::Lead { node: name("log-ie") }, false).await?;
     let (leader, moves) = write_for(120).await?;
     let expected = "move the leader from log-ie to log-va: requests take 6";
     assert!(

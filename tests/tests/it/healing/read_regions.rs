@@ -1,16 +1,15 @@
 //! A read region answers queries, and nothing ever gives it a vote.
 
-use super::{PATIENCE, Site, findings, two_and_a_witness};
+use super::{HealingCluster, PATIENCE, two_and_a_witness};
 use anyhow::Result;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_client::Position;
+use beam_disk::sim::Loss;
 use beam_server::node::BackupUse;
-use beam_testbed::{TopologyBuilder, eventually, name};
-use beam_tests::backups::bucket;
+use beam_testbed::TopologyBuilder;
 use beam_tests::recover::{apply_plan, plan_recovery};
-use beam_tests::{seconds, with_large_stack};
+use beam_tests::{eventually, findings, name, seconds, simulate};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Change;
 use beam_wire::{ClientRole, Role};
@@ -33,120 +32,120 @@ fn topology() -> TopologyBuilder {
 
 #[test]
 fn a_read_region_has_no_vote_and_holds_nothing_up() {
-    with_large_stack(|| SimWorld::run(2, without_a_vote));
+    simulate(2, without_a_vote);
 }
 
 async fn without_a_vote(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology()).await?;
+    let mut story = HealingCluster::start(world, topology()).await?;
     let (au, log_au) = (name("au"), name("log-au"));
-    assert_eq!(site.members().await?, MEMBERS);
-    let why = site.impossible(Change::Promote { nodes: vec![log_au.clone()] }).await?;
+    assert_eq!(story.members().await?, MEMBERS);
+    let why = story.impossible(Change::Promote { nodes: vec![log_au.clone()] }).await?;
     assert!(why.starts_with("log-au is in the read region `au`"), "{why}");
 
     // Of four voters, two would be no quorum.
-    site.cluster.lose_datacenter(&au, Loss::Unsynced).await;
-    site.cluster.lose_datacenter(&name("ie"), Loss::Unsynced).await;
-    site.write_until_truncated("log-va").await?;
-    assert!(site.health().await?.is_down(&au));
+    story.cluster.lose_datacenter(&au, Loss::Unsynced).await;
+    story.cluster.lose_datacenter("ie", Loss::Unsynced).await;
+    story.write_until_truncated("log-va").await?;
+    assert!(story.health().await?.is_down(&au));
 
     // It returns too late for the log, and with an empty log disk.
-    site.cluster.set_disk(&log_au, SimDisk::new(&site.env, SimDiskOptions::default()));
-    site.cluster.return_datacenter(&au).await?;
-    site.cluster.return_datacenter(&name("ie")).await?;
-    site.healthy().await?;
-    assert_eq!(site.members().await?, MEMBERS);
-    let near = site.cluster.client(&au, std::slice::from_ref(&au), ClientRole::Reader).await?;
-    site.check_facts(&near).await?;
-    site.cluster.cut_off(&au);
-    let recent = near.query_all("SELECT ?s { ?s ?p ?o }", beam_client::Position::Recent).await?;
-    assert_eq!(recent.rows.len(), site.written, "the region answers from its own view");
+    story.cluster.wipe_logs(&[&log_au]);
+    story.cluster.return_datacenter(&au).await?;
+    story.cluster.return_datacenter("ie").await?;
+    story.healthy().await?;
+    assert_eq!(story.members().await?, MEMBERS);
+    let near = story.cluster.client_in(&au, ClientRole::Reader).await?;
+    story.check_facts(&near).await?;
+    story.cluster.cut_off(&au);
+    let recent = near.query_all("SELECT ?s { ?s ?p ?o }", Position::Recent).await?;
+    assert_eq!(recent.rows.len(), story.written, "the region answers from its own view");
     Ok(())
 }
 
 #[test]
 fn a_recovery_keeps_the_data_of_a_read_region_and_gives_it_no_vote() {
-    with_large_stack(|| SimWorld::run(3, recovery));
+    simulate(3, recovery);
 }
 
 async fn recovery(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology()).await?;
+    let mut story = HealingCluster::start(world, topology()).await?;
     let va = name("va");
     // Of the log nodes that are left, only that of the read region has the last write.
-    site.write(1).await?;
-    site.cluster.kill_node(&name("log-va"), Loss::Nothing).await;
-    site.write(1).await?;
-    site.env.sleep(seconds(2)).await;
+    story.write(1).await?;
+    story.cluster.kill_node("log-va", Loss::Nothing).await;
+    story.write(1).await?;
+    story.env.sleep(seconds(2)).await;
     for lost in ["or", "ie"] {
-        site.cluster.lose_datacenter(&name(lost), Loss::Unsynced).await;
+        story.cluster.lose_datacenter(lost, Loss::Unsynced).await;
     }
-    site.cluster.start_node(&name("log-va")).await?;
-    site.env.sleep(seconds(15)).await;
+    story.cluster.start_node("log-va").await?;
+    story.env.sleep(seconds(15)).await;
 
-    let plan = plan_recovery(&mut site.cluster, &va).await??;
+    let plan = plan_recovery(&mut story.cluster, &va).await??;
     assert_eq!((plan.founder.as_str(), plan.joining.len()), ("log-va", 0));
-    apply_plan(&mut site.cluster, &va, &plan, PATIENCE).await?;
+    apply_plan(&mut story.cluster, &va, &plan, PATIENCE).await?;
     let members = async || {
-        site.cluster.restart_requested().await?;
-        site.members().await
+        story.cluster.restart_requested().await?;
+        story.members().await
     };
     eventually("the learner has joined the new epoch")
         .sees(members, |members| members == "log-au? log-va")
         .await?;
-    site.write(1).await?;
-    site.check_facts(&site.client).await?;
-    let advice = findings(&site.health().await?);
+    story.write(1).await?;
+    story.check_facts(&story.client).await?;
+    let advice = findings(&story.health().await?);
     assert!(advice.contains("its only voter is log-va") && !advice.contains("promote"), "{advice}");
     Ok(())
 }
 
 #[test]
 fn a_restore_gives_a_read_region_no_vote_and_leaves_a_spare_free() {
-    with_large_stack(|| SimWorld::run(7, restore));
+    simulate(7, restore);
 }
 
 async fn restore(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology().spare("spare", "va")).await?;
-    site.write(2).await?;
-    let (source, store) = (site.cluster.backup_source(&name("va"))?, Memory::new(&site.env));
-    Box::pin(update(&site.env, &source, &bucket(&store), &WriterOptions::default())).await?;
-    site.cluster.lose_everything(|_| {}).await?;
-    site.cluster.start_from(&store.client(), BackupUse::Restore(Goal::Latest)).await?;
+    let mut story = HealingCluster::start(world, topology().spare("spare", "va")).await?;
+    story.write(2).await?;
+    let (source, store) = (story.cluster.backup_source("va")?, Memory::new(&story.env));
+    story.cluster.update_backup(&source, &store).await?;
+    story.cluster.lose_everything(|_| {}).await?;
+    story.cluster.start_from(&store.client(), BackupUse::Restore(Goal::Latest)).await?;
     // Api nodes start only once the log is restored.
-    site.env.sleep(seconds(10)).await;
-    let health = site.healthy().await?;
-    assert_eq!((site.members().await?.as_str(), health.spares[0].holds.len()), (MEMBERS, 0));
-    site.check_facts(&site.client).await
+    story.env.sleep(seconds(10)).await;
+    let health = story.healthy().await?;
+    assert_eq!((story.members().await?.as_str(), health.spares[0].holds.len()), (MEMBERS, 0));
+    story.check_facts(&story.client).await
 }
 
 #[test]
 fn a_read_region_joins_running_nodes() {
-    with_large_stack(|| SimWorld::run(4, joining));
+    simulate(4, joining);
 }
 
 async fn joining(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, two_and_a_witness(&[])).await?;
-    site.write(1).await?;
+    let mut story = HealingCluster::start(world, two_and_a_witness(&[])).await?;
+    story.write(1).await?;
     let (au, later) = (name("au"), topology().build());
-    let file = Arc::make_mut(&mut site.cluster.topology);
+    let file = Arc::make_mut(&mut story.cluster.topology);
     (file.datacenters, file.read_regions) = (later.datacenters.clone(), later.read_regions.clone());
-    later.nodes_in(&au).for_each(|node| site.cluster.add_node(node.clone(), 0.0));
-    site.cluster.return_datacenter(&au).await?;
-    site.env.sleep(seconds(45)).await;
-    let unknown = findings(&site.health().await?);
+    later.nodes_in(&au).for_each(|node| story.cluster.add_node(node.clone()));
+    story.cluster.return_datacenter(&au).await?;
+    story.env.sleep(seconds(45)).await;
+    let unknown = findings(&story.health().await?);
     assert!(
         unknown
             .contains("topology.toml has log-au and au-1, of which api node va-1 has no address"),
         "{unknown}"
     );
 
-    site.cluster.reload_topology()?;
-    site.healthy().await?;
-    assert_eq!(site.members().await?, MEMBERS);
+    story.cluster.reload_topology()?;
+    story.healthy().await?;
+    assert_eq!(story.members().await?, MEMBERS);
 
     // A file in which a voter is in a read region does not take its vote away, and the status says
     // so.
-    Arc::make_mut(&mut site.cluster.topology).read_regions.insert(name("or"));
-    let voter = findings(&site.health().await?);
+    Arc::make_mut(&mut story.cluster.topology).read_regions.insert(name("or"));
+    let voter = findings(&story.health().await?);
     assert!(
         voter.contains(
             "log-or: it votes, although `or` is a read region: run beam log remove log-or"

@@ -1,18 +1,17 @@
 //! Spares take over from dead replicas.
 
-use super::{PATIENCE, Site, findings, two_and_a_witness};
+use super::{HealingCluster, two_and_a_witness};
 use anyhow::Result;
 use beam_control::health::Health;
 use beam_control::partitions::describe;
-use beam_control::repartition::{Layout, Nodes, plan};
+use beam_control::repartition::{Layout, plan};
 use beam_control::upgrade;
 use beam_disk::sim::Loss;
-use beam_testbed::{TopologyBuilder, name, partition};
-use beam_tests::{seconds, with_large_stack};
+use beam_testbed::TopologyBuilder;
+use beam_tests::{Operator, findings, name, partition, seconds, simulate};
 use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Change;
-use std::sync::Arc;
 
 const SPARE_AFTER_SECONDS: u64 = 20;
 
@@ -36,159 +35,146 @@ fn spares(health: &Health) -> Vec<String> {
 
 #[test]
 fn a_spare_takes_over_from_a_dead_replica() {
-    with_large_stack(|| SimWorld::run(5, takeover));
+    simulate(5, takeover);
 }
 
 async fn takeover(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology()).await?;
+    let mut story = HealingCluster::start(world, topology()).await?;
     // The spare will have to copy, since the log no longer has the first facts.
-    site.write_until_truncated("log-va").await?;
+    story.write_until_truncated("log-va").await?;
 
-    site.cluster.kill_node(&name("va-3"), Loss::Unsynced).await;
-    site.env.sleep(seconds(SPARE_AFTER_SECONDS - 5)).await;
-    let health = site.health().await?;
+    story.cluster.kill_node("va-3", Loss::Unsynced).await;
+    story.env.sleep(seconds(SPARE_AFTER_SECONDS - 5)).await;
+    let health = story.health().await?;
     assert_eq!(
         (spares(&health), health.is_fully_replicated),
         (vec!["spare-a:".into(), "spare-b:".into()], false)
     );
-    assert_eq!(site.healthy().await?.replaced, [name("va-3")].into());
+    assert_eq!(story.healthy().await?.replaced, [name("va-3")].into());
     let expected =
         "replace view va-3 by spare spare-a, for partition 2/2: it has not responded for 20s";
-    assert_eq!(site.repairs().await?, [expected]);
-    site.write_until_truncated("log-va").await?;
+    assert_eq!(story.repairs().await?, [expected]);
+    story.write_until_truncated("log-va").await?;
 
-    site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
-    site.cluster.wipe_view(&name("spare-a"))?;
-    site.cluster.start_node(&name("spare-a")).await?;
-    let health = site
+    story.cluster.kill_node("spare-a", Loss::Unsynced).await;
+    story.cluster.wipe_view("spare-a")?;
+    story.cluster.start_node("spare-a").await?;
+    let health = story
         .until("the spare has copied its view again", |health| health.is_fully_replicated)
         .await?;
     assert_eq!(spares(&health), ["spare-b:"], "one spare is enough");
 
     // The operator accepts the loss, and no node restarts.
-    site.cluster.retire_node(&name("va-3")).await;
-    let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
-    nodes
-        .iter_mut()
-        .filter(|node| node.name == name("spare-a"))
-        .for_each(|node| node.serves = partition(2, 2));
-    site.cluster.reload_topology()?;
-    assert_eq!(spares(&site.healthy().await?), ["spare-b:"]);
+    story.cluster.retire_node("va-3").await;
+    story.cluster.set_serves("spare-a", partition(2, 2));
+    story.cluster.reload_topology()?;
+    assert_eq!(spares(&story.healthy().await?), ["spare-b:"]);
 
     // It has the only copy of its half now.
-    for node in ["va-1", "or-2"] {
-        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
-    }
-    site.cluster.kill_node(&name("or-1"), Loss::Unsynced).await;
-    site.cluster.wipe_view(&name("or-1"))?;
-    site.cluster.start_node(&name("or-1")).await?;
-    site.check_facts(&site.client).await
+    story.cluster.kill_nodes(&["va-1", "or-2"], Loss::Unsynced).await;
+    story.cluster.kill_node("or-1", Loss::Unsynced).await;
+    story.cluster.wipe_view("or-1")?;
+    story.cluster.start_node("or-1").await?;
+    story.check_facts(&story.client).await
 }
 
 #[test]
 fn free_spares_hinder_nothing_and_wait_for_the_end_of_a_drain() {
-    with_large_stack(|| SimWorld::run(6, waiting));
+    simulate(6, waiting);
 }
 
 async fn waiting(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology()).await?;
-    site.write(1).await?;
-    let (peers, directory, log) = site.cluster.nodes(&name("va"))?;
-    directory.ready(&site.env, PATIENCE).await?;
-    let formats = upgrade::survey(&site.env, &peers, &directory, &log).await.reads;
+    let mut story = HealingCluster::start(world, topology()).await?;
+    story.write(1).await?;
+    let Operator { env, peers, directory, log, .. } = &story.operator;
+    let formats = upgrade::survey(env, peers, directory, log).await.reads;
     assert!(
         formats.values().all(Result::is_ok) && formats.contains_key(&name("spare-a")),
         "{formats:?}"
     );
-    let reports = Nodes { env: site.env.clone(), peers, directory }.survey().await;
+    let reports = story.operator.nodes().survey().await;
     let plan = plan(Layout { partitions: "3".parse()?, replicas: 2 }, &reports);
     assert_eq!((plan.impossible, plan.targets.len()), (None, 5));
 
-    site.change(Change::Drain { datacenter: name("va") }).await?;
-    site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
-    site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
-    site.env.sleep(seconds(3 * SPARE_AFTER_SECONDS)).await;
-    let health = site.health().await?;
+    story.operator.change_log(Change::Drain { datacenter: name("va") }, false).await?;
+    story.cluster.kill_node("va-2", Loss::Unsynced).await;
+    story.cluster.kill_node("spare-a", Loss::Unsynced).await;
+    story.env.sleep(seconds(3 * SPARE_AFTER_SECONDS)).await;
+    let health = story.health().await?;
     assert_eq!(spares(&health), ["spare-b:"]);
     assert!(findings(&health).contains("view spare-a does not respond"));
-    site.change(Change::Return { datacenter: name("va") }).await?;
-    site.until("the next spare has taken over", |health| health.replaced == [name("va-2")].into())
+    story.operator.change_log(Change::Return { datacenter: name("va") }, false).await?;
+    story
+        .until("the next spare has taken over", |health| health.replaced == [name("va-2")].into())
         .await?;
 
     // It takes over again if it loses its list of views.
-    site.cluster.kill_node(&name("spare-b"), Loss::Nothing).await;
-    std::fs::remove_file(site.cluster.view_directory(&name("spare-b")).join("holdings.json"))?;
-    site.cluster.start_node(&name("spare-b")).await?;
-    site.until("it serves again", |health| {
-        health.replaced == [name("va-2")].into() && health.is_fully_replicated
-    })
-    .await?;
+    story.cluster.kill_node("spare-b", Loss::Nothing).await;
+    std::fs::remove_file(story.cluster.view_directory("spare-b").join("holdings.json"))?;
+    story.cluster.start_node("spare-b").await?;
+    story
+        .until("it serves again", |health| {
+            health.replaced == [name("va-2")].into() && health.is_fully_replicated
+        })
+        .await?;
 
     // The replica returns as a spare, stays one over a restart, and takes over in its turn.
-    site.cluster.return_datacenter(&name("va")).await?;
+    story.cluster.return_datacenter("va").await?;
     let are_free =
         |health: &Health| health.findings.is_empty() && spares(health) == ["va-2:", "spare-a:"];
-    site.until("the replica is a spare", are_free).await?;
-    site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
-    site.cluster.start_node(&name("va-2")).await?;
-    site.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
-    site.until("it is still a spare", are_free).await?;
-    for node in ["spare-a", "spare-b"] {
-        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
-    }
-    site.until("it has taken over", |health| {
-        health.replaced == [name("spare-b")].into() && health.is_fully_replicated
-    })
-    .await?;
-    site.check_facts(&site.client).await?;
+    story.until("the replica is a spare", are_free).await?;
+    story.cluster.restart_node("va-2", Loss::Unsynced).await?;
+    story.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
+    story.until("it is still a spare", are_free).await?;
+    story.cluster.kill_nodes(&["spare-a", "spare-b"], Loss::Unsynced).await;
+    story
+        .until("it has taken over", |health| {
+            health.replaced == [name("spare-b")].into() && health.is_fully_replicated
+        })
+        .await?;
+    story.check_facts(&story.client).await?;
 
     // A replica that is declared a spare by mistake keeps its data.
-    site.cluster.kill_node(&name("va-3"), Loss::Nothing).await;
-    let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
-    nodes.iter_mut().filter(|node| node.name == name("va-3")).for_each(|node| node.serves.clear());
-    site.cluster.start_node(&name("va-3")).await?;
-    site.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
-    assert!(spares(&site.health().await?).contains(&"va-3:2/2".into()));
+    story.cluster.kill_node("va-3", Loss::Nothing).await;
+    story.cluster.set_serves("va-3", Vec::new());
+    story.cluster.start_node("va-3").await?;
+    story.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
+    assert!(spares(&story.health().await?).contains(&"va-3:2/2".into()));
     Ok(())
 }
 
 #[test]
 fn a_replaced_node_that_returns_as_a_declared_spare_gives_its_view_up_safely() {
-    with_large_stack(|| SimWorld::run(7, declared));
+    simulate(7, declared);
 }
 
 async fn declared(world: SimWorld) -> Result<()> {
-    let mut site = Site::start(world, topology()).await?;
-    site.write(1).await?;
-    site.cluster.kill_node(&name("va-3"), Loss::Unsynced).await;
-    site.until("a spare has taken over", |health| {
-        health.replaced == [name("va-3")].into() && health.is_fully_replicated
-    })
-    .await?;
+    let mut story = HealingCluster::start(world, topology()).await?;
+    story.write(1).await?;
+    story.cluster.kill_node("va-3", Loss::Unsynced).await;
+    story
+        .until("a spare has taken over", |health| {
+            health.replaced == [name("va-3")].into() && health.is_fully_replicated
+        })
+        .await?;
 
     // The operator writes the exchange into the topology.
-    for node in &mut Arc::make_mut(&mut site.cluster.topology).nodes {
-        match node.name.as_str() {
-            "va-3" => node.serves.clear(),
-            "spare-a" => node.serves = partition(2, 2),
-            _ => {}
-        }
-    }
-    site.cluster.reload_topology()?;
+    story.cluster.set_serves("va-3", Vec::new());
+    story.cluster.set_serves("spare-a", partition(2, 2));
+    story.cluster.reload_topology()?;
 
     // The node returns while its successor is down, and while no other spare could step in.
-    for node in ["spare-a", "spare-b"] {
-        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
-    }
-    site.cluster.start_node(&name("va-3")).await?;
-    site.env.sleep(seconds(2 * SPARE_AFTER_SECONDS)).await;
-    assert_eq!(spares(&site.health().await?), ["va-3:2/2"]);
+    story.cluster.kill_nodes(&["spare-a", "spare-b"], Loss::Unsynced).await;
+    story.cluster.start_node("va-3").await?;
+    story.env.sleep(seconds(2 * SPARE_AFTER_SECONDS)).await;
+    assert_eq!(spares(&story.health().await?), ["va-3:2/2"]);
 
-    site.cluster.return_datacenter(&name("va")).await?;
-    site.until("it is a free spare", |health| {
-        health.findings.is_empty() && spares(health) == ["va-3:", "spare-b:"]
-    })
-    .await?;
-    assert!(site.repairs().await?.last().is_some_and(|last| last.contains("it has returned")));
-    site.check_facts(&site.client).await
+    story.cluster.return_datacenter("va").await?;
+    story
+        .until("it is a free spare", |health| {
+            health.findings.is_empty() && spares(health) == ["va-3:", "spare-b:"]
+        })
+        .await?;
+    assert!(story.repairs().await?.last().is_some_and(|last| last.contains("it has returned")));
+    story.check_facts(&story.client).await
 }

@@ -1,61 +1,57 @@
 //! Stories of continuous backups.
 
-use super::site::{PATIENCE, Setup, Site};
+use super::setup::{BrokenCluster, PATIENCE, Setup};
 use anyhow::{Context, Result};
-use beam_backup::continuous::drill::{drill, report};
-use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_testbed::{eventually, name};
-use beam_tests::backups::bucket;
+use beam_backup::continuous::writer::WriterOptions;
+use beam_tests::{eventually, name};
 use beam_wire::env::Task;
 use std::sync::Arc;
 
-pub async fn the_writer_of_a_backup_has_stopped(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
-    let _writer = site.start_writer()?;
-    site.until_restorable().await?;
-    Ok(site)
+pub async fn the_writer_of_a_backup_has_stopped(setup: Setup) -> Result<BrokenCluster> {
+    let mut story = setup.healthy().await?;
+    let _writer = story.start_writer()?;
+    story.until_restorable().await?;
+    Ok(story)
 }
 
-pub async fn a_backup_has_no_base_yet(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
+pub async fn a_backup_has_no_base_yet(setup: Setup) -> Result<BrokenCluster> {
+    let mut story = setup.healthy().await?;
     // The store answers the first lists, and then nothing.
-    site.store.cut_after(Some(5));
-    site.start_writer()?.detach();
-    Ok(site)
+    story.store.cut_after(Some(5));
+    story.start_writer()?.detach();
+    Ok(story)
 }
 
-pub async fn the_backup_is_of_another_cluster(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
+pub async fn the_backup_is_of_another_cluster(setup: Setup) -> Result<BrokenCluster> {
+    let mut story = setup.healthy().await?;
     let mut source =
-        Arc::into_inner(site.cluster.backup_source(&name("va"))?).context("the source is new")?;
+        Arc::into_inner(story.cluster.backup_source("va")?).context("the source is new")?;
     source.cluster = name("other");
-    Box::pin(update(&site.env, &source, &bucket(&site.store), &WriterOptions::default())).await?;
-    site.start_writer()?.detach();
-    Ok(site)
+    story.cluster.update_backup(&source, &story.store).await?;
+    story.start_writer()?.detach();
+    Ok(story)
 }
 
-pub async fn a_drill_has_failed(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
-    site.start_writer()?.detach();
-    site.until_restorable().await?;
-    let objects = site.store.objects().clone();
-    site.store.objects().retain(|name, _| !name.starts_with("segments/"));
-    site.drill().await.err().context("the drill fails")?;
-    *site.store.objects() = objects;
-    Ok(site)
+pub async fn a_drill_has_failed(setup: Setup) -> Result<BrokenCluster> {
+    let mut story = setup.healthy().await?;
+    story.start_writer()?.detach();
+    story.until_restorable().await?;
+    let objects = story.store.objects().clone();
+    story.store.objects().retain(|name, _| !name.starts_with("segments/"));
+    story.drill().await.err().context("the drill fails")?;
+    *story.store.objects() = objects;
+    Ok(story)
 }
 
-impl Site {
+impl BrokenCluster {
     pub fn start_writer(&mut self) -> Result<Task> {
-        let source = self.cluster.backup_source(&name("va"))?;
+        let source = self.cluster.backup_source("va")?;
         Ok(self.cluster.start_writer(&source, &self.store, WriterOptions::default()))
     }
 
     pub async fn drill(&mut self) -> Result<()> {
-        let (source, bucket) = (self.cluster.backup_source(&name("va"))?, bucket(&self.store));
-        let outcome = Box::pin(drill(&self.env, &source, &bucket, &self.cluster.scratch())).await;
-        report(&self.env, &source.log, &bucket, &outcome).await;
-        Ok(outcome.map(drop)?)
+        let source = self.cluster.backup_source("va")?;
+        self.cluster.drill_and_report(&source, &self.store).await.map(drop)
     }
 
     async fn until_restorable(&self) -> Result<()> {

@@ -10,16 +10,15 @@ mod config;
 mod damage;
 mod operator;
 mod restoring;
-mod site;
+mod setup;
 mod stories;
 
 use beam_control::coverage::Remedy as Replicas;
 use beam_control::health::{Cause, ConfigRemedy, Finding, Remedy};
-use beam_tests::with_large_stack;
-use beam_wire::env::sim::SimWorld;
+use beam_tests::simulate;
 use beam_wire::message::view::ViewProblem;
 use beam_wire::message::vitals::Ailment;
-use site::Setup;
+use setup::Setup;
 
 macro_rules! stories {
     ($($story:ident: $cause:pat => $remedy:pat,)*) => {
@@ -29,13 +28,9 @@ macro_rules! stories {
                 has_a_story(finding);
                 matches!((&finding.cause, &finding.remedy), ($cause, $remedy))
             };
-            with_large_stack(move || {
-                SimWorld::run(35, |world| async move {
-                    let mut site =
-                        Box::pin(stories::$story(Setup { world, is_expected, adjust: |_| {} }))
-                            .await?;
-                    Box::pin(operator::repair(&mut site)).await
-                })
+            simulate(35, async |world| {
+                let setup = Setup { world, is_expected, adjust: |_| {} };
+                operator::repair(&mut stories::$story(setup).await?).await
             });
         })*
 

@@ -1,36 +1,33 @@
 //! The story of a restore that is under way.
 
-use super::site::{Setup, Site, text};
+use super::setup::{BrokenCluster, Setup};
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_control::health::{Cause, Severity};
+use beam_disk::sim::Loss;
 use beam_server::node::BackupUse;
-use beam_testbed::name;
-use beam_tests::backups::bucket;
-use beam_tests::seconds;
-use beam_wire::{Name, Role};
+use beam_tests::{findings, seconds};
+use beam_wire::Role;
 
-pub async fn all_views_are_being_restored(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
-    let source = site.cluster.backup_source(&name("va"))?;
-    Box::pin(update(&site.env, &source, &bucket(&site.store), &WriterOptions::default())).await?;
+pub async fn all_views_are_being_restored(setup: Setup) -> Result<BrokenCluster> {
+    let mut story = setup.healthy().await?;
+    let source = story.cluster.backup_source("va")?;
+    story.cluster.update_backup(&source, &story.store).await?;
 
-    let views: Vec<Name> =
-        site.cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
+    let views = story.cluster.names(Role::View);
     for view in &views {
-        site.kill(&[view.as_str()]).await;
-        site.cluster.wipe_view(view)?;
+        story.cluster.kill_node(&view, Loss::Nothing).await;
+        story.cluster.wipe_view(view)?;
     }
-    site.store.fail(100);
-    site.cluster.start_from(&site.store, BackupUse::Restore(Goal::Latest)).await?;
-    site.env.sleep(seconds(10)).await;
+    story.store.fail(100);
+    story.cluster.start_from(&story.store, BackupUse::Restore(Goal::Latest)).await?;
+    story.env.sleep(seconds(10)).await;
 
-    let health = site.diagnosed().await?;
+    let health = story.diagnosed().await?;
     let is_only_cause =
         health.findings.iter().all(|finding| matches!(finding.cause, Cause::Restoring { .. }));
-    ensure!(is_only_cause && health.findings.len() == views.len(), "{}", text(&health));
+    ensure!(is_only_cause && health.findings.len() == views.len(), "{}", findings(&health));
     ensure!(health.severity() == Some(Severity::Unavailable));
-    site.store.fail(0);
-    Ok(site)
+    story.store.fail(0);
+    Ok(story)
 }

@@ -1,44 +1,40 @@
 //! Only committed entries are served, also by a deposed leader whose log is replaced by a snapshot.
 
-use super::cluster::Cluster;
-use super::{disk, ms, wan};
+use super::nodes::LogNodes;
+use super::{prepared, wan};
 use beam_disk::sim::{Loss, SimDiskOptions};
-use beam_testbed::name;
+use beam_tests::{ms, name, simulate};
 use beam_wire::Code;
-use beam_wire::env::sim::SimWorld;
 use bytes::Bytes;
 
 #[test]
 fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
     for has_tail in [true, false] {
-        SimWorld::run(160, |world| async move {
-            let mut cluster =
-                Cluster::new(&world, SimDiskOptions { sync: ms(10), ..Default::default() }, wan());
-            (cluster.options.preferred, cluster.options.hold_bytes) = (Some(name("va")), 0);
+        simulate(160, async |world| {
+            let mut nodes =
+                LogNodes::new(&world, SimDiskOptions { sync: ms(10), ..Default::default() }, wan());
+            (nodes.options.preferred, nodes.options.hold_bytes) = (Some(name("va")), 0);
             // Only segments count for the limit beyond which a truncation waits for no member.
-            cluster.options.store.journal_bytes = 0;
-            cluster.start_all().await;
-            cluster.wait_until_led_by("log-va").await;
-            let (beside, writer) = (cluster.client("va").at(name("log-va")), cluster.client("or"));
-            let shared =
-                beside.append(vec!["shared".into()], cluster.deadline_in(10)).await.unwrap()[0]
-                    .index;
-            cluster.env.sleep(ms(500)).await;
+            nodes.options.store.journal_bytes = 0;
+            nodes.start_all().await;
+            nodes.wait_until_led_by("log-va").await;
+            let (beside, writer) = (nodes.client("va").at(name("log-va")), nodes.client("or"));
+            let shared = nodes.append(&beside, "shared").await.index;
+            nodes.env.sleep(ms(500)).await;
 
-            cluster.cut_off("va");
+            nodes.cut_off("va");
             if has_tail {
                 beside
-                    .append(vec!["never committed".into()], cluster.deadline_in(1))
+                    .append(vec!["never committed".into()], nodes.deadline_in(1))
                     .await
                     .unwrap_err();
-                assert!(cluster.info("log-va").unwrap().last > Some(shared));
+                assert!(nodes.info("log-va").unwrap().last > Some(shared));
             }
-            let end = writer
-                .append(vec![Bytes::from("later"); 10], cluster.deadline_in(10))
-                .await
-                .unwrap()[9];
-            writer.discard(end.epoch, end.index, cluster.deadline_in(10)).await.unwrap();
-            cluster.env.sleep(ms(6000)).await;
+            let end =
+                writer.append(vec![Bytes::from("later"); 10], nodes.deadline_in(10)).await.unwrap()
+                    [9];
+            writer.discard(end.epoch, end.index, nodes.deadline_in(10)).await.unwrap();
+            nodes.env.sleep(ms(6000)).await;
 
             let mut reader = beside.read(None, shared.next(), true);
             let reading = async {
@@ -54,18 +50,19 @@ fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
                 }
             };
             let healing = async {
-                cluster.env.sleep(ms(500)).await;
+                nodes.env.sleep(ms(500)).await;
                 world.net().heal();
-                let caught_up = |c: &Cluster| {
+                let caught_up = |c: &LogNodes| {
                     let info = c.info("log-va")?;
                     assert!(info.committed <= Some(shared) || info.first == end.index, "{info:?}");
                     (info.committed >= Some(end.index)).then_some(())
                 };
-                cluster.wait(caught_up).await;
+                nodes.wait(caught_up).await;
             };
             let (ended, ()) = futures::join!(reading, healing);
             assert_eq!(ended.code, Code::Discarded, "{ended}");
             assert_eq!(world.env("log-va").tasks().panics(), 0);
+            Ok(())
         });
     }
 }
@@ -74,21 +71,18 @@ fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
 /// that already.
 #[test]
 fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_index() {
-    SimWorld::run(161, |world| async move {
-        let mut cluster = Cluster::new(&world, disk(), wan());
-        cluster.options.preferred = Some(name("va"));
-        cluster.start_all().await;
-        cluster.wait_until_led_by("log-va").await;
-        let clients = ["or", "ie"].map(|dc| cluster.client(dc).at(name(&format!("log-{dc}"))));
+    prepared(161, async |mut nodes| {
+        nodes.start_led_by_va().await;
+        let clients = ["or", "ie"].map(|dc| nodes.client(dc).at(name(&format!("log-{dc}"))));
         let appenders = clients.each_ref().map(|client| client.appender());
         for appender in &appenders {
-            appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
+            appender.append("warm".into(), nodes.deadline_in(10)).await.unwrap();
         }
         // Only log-or gets the entries, and does not learn that they are committed: the leader has
         // not flushed them.
-        world.net().cut(cluster.machines["log-va"].address, cluster.machines["log-ie"].address);
-        cluster.machines["log-va"].disk.hang_syncs(true);
-        let (env, deadline) = (cluster.env.clone(), cluster.deadline_in(20));
+        nodes.world.net().cut(nodes.machines["log-va"].address, nodes.machines["log-ie"].address);
+        nodes.machines["log-va"].disk.hang_syncs(true);
+        let (env, deadline) = (nodes.env.clone(), nodes.deadline_in(20));
         let appends = (0..200u64).map(async |n| {
             env.sleep(ms(n)).await;
             let body = Bytes::from(format!("entry {n}"));
@@ -96,11 +90,11 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         });
         let fault = async {
             env.sleep(ms(100)).await;
-            cluster.kill("log-va", Loss::Unsynced);
+            nodes.kill("log-va", Loss::Unsynced);
         };
         let (answers, ()) = futures::join!(futures::future::join_all(appends), fault);
         let end = clients[0].tail(true, deadline).await.unwrap().index;
-        let log = cluster.read_all(&clients[0], end.next()).await;
+        let log = nodes.read_all(&clients[0], end.next()).await;
         assert!(log.len() > 203, "no entry was proposed twice");
         for (index, body) in answers {
             assert_eq!(

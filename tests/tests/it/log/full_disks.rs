@@ -1,57 +1,54 @@
 //! No byte is free on any log node.
 
-use super::cluster::Cluster;
-use super::{disk, ms, wan};
+use super::nodes::{HOSTS, LogNodes};
+use super::prepared;
 use beam_disk::Disk;
 use beam_disk::sim::Loss;
+use beam_tests::ms;
 use beam_wire::Code;
-use beam_wire::env::sim::SimWorld;
 use bytes::Bytes;
 
-const HOSTS: [&str; 3] = ["log-va", "log-or", "log-ie"];
-
 /// Another program takes all free space.
-fn fill_disks(cluster: &Cluster) {
-    for machine in cluster.machines.values() {
+fn fill_disks(nodes: &LogNodes) {
+    for machine in nodes.machines.values() {
         machine.disk.set_capacity(Some(machine.disk.used()));
     }
 }
 
-fn reserves(cluster: &Cluster) -> [Option<u64>; 3] {
-    HOSTS.map(|host| cluster.machines[host].disk.len("reserve").ok())
+fn reserves(nodes: &LogNodes) -> [Option<u64>; 3] {
+    HOSTS.map(|host| nodes.machines[host].disk.len("reserve").ok())
 }
 
 /// The disks fill up while `in_flight` large entries are on their way.
 fn truncate_full_disks(seed: u64, in_flight: usize, restarts: bool) {
-    SimWorld::run(seed, |world| async move {
-        let mut cluster = Cluster::new(&world, disk(), wan());
-        (cluster.options.store.reserve_bytes, cluster.options.store.segment_bytes) =
+    prepared(seed, async |mut nodes| {
+        (nodes.options.store.reserve_bytes, nodes.options.store.segment_bytes) =
             (4 << 20, 256 << 10);
-        cluster.start_all().await;
-        let client = cluster.client("va");
+        nodes.start_all().await;
+        let client = nodes.client("va");
         let large = |count| vec![Bytes::from(vec![7; 256 << 10]); count];
-        let end = client.append(large(20), cluster.deadline_in(20)).await.unwrap()[19];
-        cluster.env.sleep(ms(2000)).await;
-        let before = reserves(&cluster);
+        let end = client.append(large(20), nodes.deadline_in(20)).await.unwrap()[19];
+        nodes.env.sleep(ms(2000)).await;
+        let before = reserves(&nodes);
 
-        fill_disks(&cluster);
+        fill_disks(&nodes);
         // They may commit or not.
-        drop(client.append(large(in_flight), cluster.deadline_in(3)).await);
+        drop(client.append(large(in_flight), nodes.deadline_in(3)).await);
         if restarts {
-            HOSTS.iter().for_each(|host| cluster.kill(host, Loss::Nothing));
-            fill_disks(&cluster);
-            cluster.start_all().await;
+            HOSTS.iter().for_each(|host| nodes.kill(host, Loss::Nothing));
+            fill_disks(&nodes);
+            nodes.start_all().await;
         }
-        cluster.wait_for_leader().await;
-        cluster.env.sleep(ms(3000)).await;
-        assert!(client.tail(true, cluster.deadline_in(5)).await.unwrap() >= end);
-        let refused = client.append(vec!["no".into()], cluster.deadline_in(3)).await.unwrap_err();
+        nodes.wait_for_leader().await;
+        nodes.env.sleep(ms(3000)).await;
+        assert!(client.tail(true, nodes.deadline_in(5)).await.unwrap() >= end);
+        let refused = client.append(vec!["no".into()], nodes.deadline_in(3)).await.unwrap_err();
         assert_eq!(refused.code, Code::Storage, "{refused}");
 
-        client.discard(end.epoch, end.index, cluster.deadline_in(5)).await.unwrap();
-        client.append(vec!["yes".into()], cluster.deadline_in(10)).await.unwrap();
+        client.discard(end.epoch, end.index, nodes.deadline_in(5)).await.unwrap();
+        nodes.append(&client, "yes").await;
         assert_eq!(before, [Some(4 << 20); 3]);
-        cluster.wait(|c| (reserves(c) == before).then_some(())).await;
+        nodes.wait(|c| (reserves(c) == before).then_some(())).await;
     });
 }
 

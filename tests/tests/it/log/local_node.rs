@@ -1,20 +1,21 @@
 //! How the loss of the local log node affects a caller.
 
-use super::cluster::Cluster;
-use super::{ms, story};
+use super::nodes::LogNodes;
+use super::story;
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
+use beam_tests::{amount, ms, seconds};
 use beam_wire::env::Env;
 use beam_wire::message::log::Entry;
 use std::time::Duration;
 
 /// A caller whose local log node is a follower, and that node.
-fn caller_near_follower(cluster: &mut Cluster, leader: &str) -> (RemoteLog, &'static str) {
+fn caller_near_follower(nodes: &mut LogNodes, leader: &str) -> (RemoteLog, &'static str) {
     let (host, datacenter) = [("log-va", "va"), ("log-or", "or"), ("log-ie", "ie")]
         .into_iter()
         .find(|(host, _)| *host != leader)
         .unwrap();
-    (cluster.client(datacenter), host)
+    (nodes.client(datacenter), host)
 }
 
 /// The longest latency of sequential tail calls, and of sequential appends.
@@ -44,8 +45,8 @@ async fn longest(env: &Env, client: &RemoteLog, within: Duration) -> [Duration; 
 }
 
 /// The log node that accepts an append.
-async fn accepting_node(cluster: &Cluster, client: &RemoteLog) -> String {
-    let index = client.append(vec!["x".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+async fn accepting_node(nodes: &LogNodes, client: &RemoteLog) -> String {
+    let index = nodes.append(client, "x").await.index;
     let entries = client.read(None, index, true).next().await.unwrap().unwrap();
     let Entry::Data { origin, .. } = &entries.entries[0] else { panic!("no data") };
     origin.node.to_string()
@@ -54,18 +55,18 @@ async fn accepting_node(cluster: &Cluster, client: &RemoteLog) -> String {
 #[test]
 fn only_the_first_calls_notice_an_unresponsive_local_log_node() {
     for (seed, dies) in [(70, true), (71, false)] {
-        story(seed, async |mut cluster| {
-            let leader = cluster.wait_for_leader().await;
-            let (client, host) = caller_near_follower(&mut cluster, &leader);
-            let before = longest(&cluster.env, &client, ms(10_000)).await;
-            assert_eq!(accepting_node(&cluster, &client).await, host);
+        story(seed, async |mut nodes| {
+            let leader = nodes.wait_for_leader().await;
+            let (client, host) = caller_near_follower(&mut nodes, &leader);
+            let before = longest(&nodes.env, &client, ms(10_000)).await;
+            assert_eq!(accepting_node(&nodes, &client).await, host);
             if dies {
-                cluster.kill(host, Loss::Unsynced);
+                nodes.kill(host, Loss::Unsynced);
             } else {
-                cluster.cut_off_host(host);
+                nodes.cut_off_host(host);
             }
-            let first = longest(&cluster.env, &client, ms(5000)).await;
-            let after = longest(&cluster.env, &client, ms(90_000)).await;
+            let first = longest(&nodes.env, &client, ms(5000)).await;
+            let after = longest(&nodes.env, &client, seconds(amount(20, 90))).await;
             println!(
                 "seed {seed}: a tail and an append took {before:?} at most, then {first:?}, and \
                  from then on {after:?}"
@@ -76,16 +77,16 @@ fn only_the_first_calls_notice_an_unresponsive_local_log_node() {
             assert!(after.iter().all(|longest| *longest < most), "{after:?}, before {before:?}");
 
             if dies {
-                cluster.start(host).await;
+                nodes.start(host).await;
             } else {
-                cluster.world.net().heal();
+                nodes.world.net().heal();
             }
             // The first call triggers a probe; later calls use the node again.
-            client.tail(true, cluster.deadline_in(10)).await.unwrap();
-            cluster.env.sleep(ms(3000)).await;
-            client.tail(true, cluster.deadline_in(10)).await.unwrap();
-            cluster.env.sleep(ms(3000)).await;
-            assert_eq!(accepting_node(&cluster, &client).await, host);
+            client.tail(true, nodes.deadline_in(10)).await.unwrap();
+            nodes.env.sleep(ms(3000)).await;
+            client.tail(true, nodes.deadline_in(10)).await.unwrap();
+            nodes.env.sleep(ms(3000)).await;
+            assert_eq!(accepting_node(&nodes, &client).await, host);
         });
     }
 }

@@ -1,12 +1,12 @@
 //! Readers that follow the log during faults. They are compared with acknowledged entries and with
 //! the final log.
 
-use super::cluster::{Cluster, FIRST_ENTRY};
-use super::{disk, ms, story, wan};
+use super::nodes::{FIRST_ENTRY, LogNodes};
+use super::{disk, prepared, story};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_tests::ms;
 use beam_wire::LogIndex;
 use beam_wire::env::Task;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::{Entries, Entry};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -28,11 +28,11 @@ struct Seen {
 
 impl Witness {
     /// Follows the log from its first entry, on any log node.
-    fn follow(cluster: &mut Cluster, datacenter: &'static str) -> Self {
-        let client = cluster.client(datacenter);
+    fn follow(nodes: &mut LogNodes, datacenter: &'static str) -> Self {
+        let client = nodes.client(datacenter);
         let seen = Arc::new(Mutex::new(Seen::default()));
         let witnessed = seen.clone();
-        let task = cluster.env.tasks().serve("witness", async move {
+        let task = nodes.env.tasks().serve("witness", async move {
             let mut reader = client.read(None, LogIndex(0), true);
             loop {
                 match reader.next().await {
@@ -94,35 +94,34 @@ impl Seen {
 /// committed, so other disks have it: the reader must never receive another one at its index.
 #[test]
 fn a_reader_keeps_its_position_on_a_node_that_lost_its_log_tail() {
-    SimWorld::run(31, |world| async move {
-        let mut cluster = Cluster::new(&world, disk(), wan());
+    prepared(31, async |mut nodes| {
         let slow = SimDiskOptions { sync: ms(2000), ..disk() };
-        cluster.machines.get_mut("log-or").unwrap().disk =
-            SimDisk::new(&cluster.env.child("a slow disk"), slow);
-        cluster.start_all().await;
-        let (va, or) = (cluster.client("va"), cluster.client("or"));
-        va.append(vec!["before".into()], cluster.deadline_in(30)).await.unwrap();
-        cluster.wait(|c| (c.leader()? != "log-or").then_some(())).await;
-        cluster.env.sleep(ms(10_000)).await;
+        nodes.machines.get_mut("log-or").unwrap().disk =
+            SimDisk::new(&nodes.env.child("a slow disk"), slow);
+        nodes.start_all().await;
+        let (va, or) = (nodes.client("va"), nodes.client("or"));
+        va.append(vec!["before".into()], nodes.deadline_in(30)).await.unwrap();
+        nodes.wait(|c| (c.leader()? != "log-or").then_some(())).await;
+        nodes.env.sleep(ms(10_000)).await;
 
         let versions = va
-            .append((0..10u8).map(|n| Bytes::from(vec![n])).collect(), cluster.deadline_in(10))
+            .append((0..10u8).map(|n| Bytes::from(vec![n])).collect(), nodes.deadline_in(10))
             .await
             .unwrap();
         let last = versions.last().unwrap().index;
-        let seen = cluster.read_all(&or, last.next()).await;
+        let seen = nodes.read_all(&or, last.next()).await;
         assert_eq!(seen.last_key_value().unwrap(), (&last, &Bytes::from_static(&[9])));
-        cluster.kill("log-or", Loss::Unsynced);
-        cluster.cut_off("or");
-        cluster.start("log-or").await;
-        let shorter = cluster.info("log-or").unwrap().last;
+        nodes.kill("log-or", Loss::Unsynced);
+        nodes.cut_off("or");
+        nodes.start("log-or").await;
+        let shorter = nodes.info("log-or").unwrap().last;
         assert!(shorter < Some(last), "no entry was lost: {shorter:?}, {last}");
 
         // Alone it has no more entries, and reports its position.
         let mut reader = or.read(None, last.next(), true);
-        let update = cluster
+        let update = nodes
             .env
-            .timeout_at(cluster.deadline_in(20), reader.next())
+            .timeout_at(nodes.deadline_in(20), reader.next())
             .await
             .unwrap()
             .unwrap()
@@ -130,14 +129,13 @@ fn a_reader_keeps_its_position_on_a_node_that_lost_its_log_tail() {
         assert!(update.entries.is_empty() && update.committed < last.next(), "{update:?}");
         let mut prefix = seen;
         prefix.retain(|index, _| *index <= update.committed);
-        assert_eq!(cluster.read_prefix(&or).await, prefix);
-        cluster.world.net().heal();
-        let after =
-            va.append(vec!["after".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+        assert_eq!(nodes.read_prefix(&or).await, prefix);
+        nodes.world.net().heal();
+        let after = nodes.append(&va, "after").await.index;
         while reader.position() <= after {
-            let entries = cluster
+            let entries = nodes
                 .env
-                .timeout_at(cluster.deadline_in(60), reader.next())
+                .timeout_at(nodes.deadline_in(60), reader.next())
                 .await
                 .unwrap()
                 .unwrap()
@@ -155,27 +153,25 @@ fn a_reader_keeps_its_position_on_a_node_that_lost_its_log_tail() {
 /// Internal entries of Raft and of the log appear as skips, so that indexes have no gaps.
 #[test]
 fn elections_and_truncations_leave_skips_but_no_gaps() {
-    story(32, async |mut cluster| {
-        let client = cluster.client("ie");
-        let witnesses = ["va", "or", "ie"].map(|dc| Witness::follow(&mut cluster, dc));
+    story(32, async |mut nodes| {
+        let client = nodes.client("ie");
+        let witnesses = ["va", "or", "ie"].map(|dc| Witness::follow(&mut nodes, dc));
         let mut acknowledged = BTreeMap::new();
         for round in 0..3u8 {
             let body = Bytes::from(vec![round]);
             let version =
-                client.append(vec![body.clone()], cluster.deadline_in(20)).await.unwrap()[0];
+                client.append(vec![body.clone()], nodes.deadline_in(20)).await.unwrap()[0];
             acknowledged.insert(version.index, body);
-            client.discard(version.epoch, LogIndex(0), cluster.deadline_in(20)).await.unwrap();
-            let leader = cluster.wait_for_leader().await;
-            cluster.kill(&leader, Loss::Unsynced);
-            let next =
-                client.append(vec!["between".into()], cluster.deadline_in(20)).await.unwrap()[0];
+            client.discard(version.epoch, LogIndex(0), nodes.deadline_in(20)).await.unwrap();
+            let leader = nodes.wait_for_leader().await;
+            nodes.kill(&leader, Loss::Unsynced);
+            let next = nodes.append(&client, "between").await;
             acknowledged.insert(next.index, "between".into());
-            cluster.start(&leader).await;
+            nodes.start(&leader).await;
         }
-        let last =
-            client.append(vec!["last".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
-        cluster.wait(|_| witnesses.iter().all(|w| w.count() as u64 > last.0).then_some(())).await;
-        let log = cluster.read_all(&client, last).await;
+        let last = nodes.append(&client, "last").await.index;
+        nodes.wait(|_| witnesses.iter().all(|w| w.count() as u64 > last.0).then_some(())).await;
+        let log = nodes.read_all(&client, last).await;
         assert!(acknowledged.iter().all(|(index, body)| log.get(index) == Some(body)));
         assert_eq!(log.values().filter(|body| *body == FIRST_ENTRY).count(), 1);
         let skips = last.0 as usize - log.len();

@@ -1,14 +1,12 @@
 //! The log loses its quorum permanently, and the survivors continue in a new epoch.
 
-use super::cluster::Cluster;
-use super::{disk, ms, wan};
+use super::nodes::LogNodes;
+use super::{disk, wan};
 use beam_disk::sim::Loss;
 use beam_log::recovery::conduct::{add_voters, carry_out, survey};
 use beam_log::recovery::plan::{NoRecovery, Plan, Source, plan};
 use beam_remote::log::RemoteLog;
-use beam_testbed::name;
-use beam_tests::seeds;
-use beam_wire::env::sim::SimWorld;
+use beam_tests::{amount, ms, name, seeds, simulate};
 use beam_wire::error::Retry;
 use beam_wire::message::log::RecoverPart;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
@@ -19,26 +17,22 @@ const FIVE: [(&str, &str); 5] =
     [("va-1", "va"), ("va-2", "va"), ("or-1", "or"), ("or-2", "or"), ("ie-1", "ie")];
 
 /// Runs a test on a cluster of these log nodes.
-fn story<F: Future>(
-    seed: u64,
-    hosts: &[(&str, &str)],
-    test: impl FnOnce(Cluster) -> F,
-) -> F::Output {
-    SimWorld::run(seed, |world| async move {
-        let hosts: Vec<_> = hosts.iter().map(|(host, dc)| ((*host).to_owned(), *dc)).collect();
-        let mut cluster = Cluster::of(&world, &hosts, disk(), wan());
-        for (host, _) in &hosts {
-            cluster.start(host).await;
+fn story(seed: u64, hosts: &[(&str, &str)], test: impl AsyncFnOnce(LogNodes)) {
+    simulate(seed, async |world| {
+        let mut nodes = LogNodes::of(&world, hosts, disk(), wan());
+        for (host, _) in hosts {
+            nodes.start(host).await;
         }
-        test(cluster).await
-    })
+        test(nodes).await;
+        Ok(())
+    });
 }
 
-impl Cluster {
+impl LogNodes {
     /// The plan that `beam log recover` shows.
     async fn plan(&self, admin: &RemoteLog) -> Result<Plan, NoRecovery> {
-        let nodes: Vec<Name> = self.machines.keys().map(|host| name(host)).collect();
-        plan(&name("beam"), &survey(&self.env, admin, &nodes).await)
+        let names: Vec<Name> = self.machines.keys().map(|host| name(host)).collect();
+        plan(&name("beam"), &survey(&self.env, admin, &names).await)
     }
 
     /// Applies a plan as `beam log recover --apply` does, and restarts the nodes that request it.
@@ -59,10 +53,6 @@ impl Cluster {
         }
     }
 
-    async fn append(&self, client: &RemoteLog, body: &str) -> LogIndex {
-        client.append(vec![body.to_owned().into()], self.deadline_in(30)).await.unwrap()[0].index
-    }
-
     /// Kills nodes, and waits until no survivor has heard of a leader recently.
     async fn lose(&mut self, hosts: &[&str]) {
         for host in hosts {
@@ -80,29 +70,29 @@ fn last_kept(plan: &Plan) -> LogIndex {
 
 #[test]
 fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
-    story(70, &THREE, async |mut cluster| {
-        let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
-        let admin = cluster.operator("va");
+    story(70, &THREE, async |mut nodes| {
+        let clients = nodes.clients();
+        let admin = nodes.operator("va");
         let mut before = Vec::new();
         for n in 0..20 {
-            before.push(cluster.append(&clients[n % 3], &format!("before {n}")).await);
+            before.push(nodes.append(&clients[n % 3], &format!("before {n}")).await.index);
         }
         let everywhere =
-            |c: &Cluster| c.info("log-va").unwrap().committed >= before.last().copied();
-        cluster.wait(|c| everywhere(c).then_some(())).await;
+            |c: &LogNodes| c.info("log-va").unwrap().committed >= before.last().copied();
+        nodes.wait(|c| everywhere(c).then_some(())).await;
         // No recovery while a majority responds.
         assert!(matches!(
-            cluster.plan(&admin).await,
+            nodes.plan(&admin).await,
             Err(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. })
         ));
-        cluster.kill("log-or", Loss::Unsynced);
-        cluster.env.sleep(ms(12_000)).await;
-        assert!(cluster.plan(&admin).await.is_err(), "two of three are a majority");
-        cluster.lose(&["log-ie"]).await;
+        nodes.kill("log-or", Loss::Unsynced);
+        nodes.env.sleep(ms(12_000)).await;
+        assert!(nodes.plan(&admin).await.is_err(), "two of three are a majority");
+        nodes.lose(&["log-ie"]).await;
         let refused =
-            clients[0].append(vec!["lost".into()], cluster.deadline_in(10)).await.unwrap_err();
+            clients[0].append(vec!["lost".into()], nodes.deadline_in(10)).await.unwrap_err();
         assert!([Code::NoQuorum, Code::Unavailable].contains(&refused.code), "{refused:?}");
-        let plan = cluster.plan(&admin).await.unwrap();
+        let plan = nodes.plan(&admin).await.unwrap();
         let kept = last_kept(&plan);
         assert_eq!(
             (plan.founder.as_str(), plan.unreachable.len(), plan.orders.len()),
@@ -110,54 +100,50 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         );
         assert_eq!(
             plan.token,
-            cluster.plan(&admin).await.unwrap().token,
+            nodes.plan(&admin).await.unwrap().token,
             "the same survivors make the same plan"
         );
-        cluster.carry_out(&admin, &plan).await.unwrap();
+        nodes.carry_out(&admin, &plan).await.unwrap();
         // Appends continue at the following indexes.
         let after =
-            clients[0].append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap()[0];
+            clients[0].append(vec!["after".into()], nodes.deadline_in(30)).await.unwrap()[0];
         assert_eq!(after.epoch, plan.epoch);
         assert!(after.index > kept && plan.epoch > Epoch(1));
-        let all = cluster.read_all(&clients[0], after.index.next()).await;
+        let all = nodes.read_all(&clients[0], after.index.next()).await;
         for (n, index) in before.iter().enumerate() {
             assert_eq!(all[index], format!("before {n}"), "an acknowledged entry is missing");
         }
         assert_eq!(all[&kept.next()], format!("begin {} {}", plan.epoch, kept));
         // A single member needs no answers from others, and never steps down.
         for _ in 0..40 {
-            cluster.env.sleep(ms(250)).await;
-            let began = cluster.env.now();
-            clients[0].tail(true, cluster.deadline_in(10)).await.unwrap();
-            assert!(
-                cluster.env.now() - began < ms(200),
-                "a tail took {:?}",
-                cluster.env.now() - began
-            );
+            nodes.env.sleep(ms(250)).await;
+            let began = nodes.env.now();
+            clients[0].tail(true, nodes.deadline_in(10)).await.unwrap();
+            assert!(nodes.env.now() - began < ms(200), "a tail took {:?}", nodes.env.now() - began);
         }
         // The lost nodes return. They are a majority of the old members, and could elect a leader
         // among themselves.
-        cluster.start("log-or").await;
-        cluster.start("log-ie").await;
-        cluster.env.sleep(ms(5_000)).await;
+        nodes.start("log-or").await;
+        nodes.start("log-ie").await;
+        nodes.env.sleep(ms(5_000)).await;
         for client in &clients {
             let version =
-                client.append(vec!["once more".into()], cluster.deadline_in(30)).await.unwrap()[0];
+                client.append(vec!["once more".into()], nodes.deadline_in(30)).await.unwrap()[0];
             assert_eq!(version.epoch, plan.epoch, "the append went to an outdated node");
-            assert_eq!(client.tail(true, cluster.deadline_in(10)).await.unwrap().epoch, plan.epoch);
+            assert_eq!(client.tail(true, nodes.deadline_in(10)).await.unwrap().epoch, plan.epoch);
         }
-        assert_eq!(cluster.info("log-or").unwrap().epoch, Some(Epoch(1)));
+        assert_eq!(nodes.info("log-or").unwrap().epoch, Some(Epoch(1)));
         // The same command detects that, and archives their logs.
-        let rest = cluster.plan(&admin).await.unwrap();
+        let rest = nodes.plan(&admin).await.unwrap();
         assert_eq!((&rest.source, rest.epoch), (&Source::Begun, plan.epoch));
         let parts: Vec<_> =
             rest.orders.iter().map(|order| (order.node.as_str(), order.part.clone())).collect();
         let archived = RecoverPart::SetAside { epoch: plan.epoch, founder: name("log-va") };
         assert_eq!(parts, [("log-ie", archived.clone()), ("log-or", archived)]);
-        cluster.carry_out(&admin, &rest).await.unwrap();
+        nodes.carry_out(&admin, &rest).await.unwrap();
         for host in ["log-or", "log-ie"] {
-            assert_eq!(cluster.info(host).unwrap().last, None);
-            let kept = cluster.machines[host].disk.clone();
+            assert_eq!(nodes.info(host).unwrap().last, None);
+            let kept = nodes.machines[host].disk.clone();
             let names = beam_disk::Disk::list(&kept).unwrap();
             assert!(
                 names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")),
@@ -166,15 +152,14 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         }
         // If the command is interrupted here, the next plan makes them voters. Then any one node
         // may be lost.
-        let rest = cluster.plan(&admin).await.unwrap();
+        let rest = nodes.plan(&admin).await.unwrap();
         assert_eq!((rest.orders.len(), rest.joining.len()), (0, 2));
-        add_voters(&cluster.env, &admin, &rest, ms(60_000), drop).await.unwrap();
-        assert!(matches!(cluster.plan(&admin).await, Err(NoRecovery::HasLeader { .. })));
-        cluster.kill("log-va", Loss::Unsynced);
-        let last =
-            clients[1].append(vec!["last".into()], cluster.deadline_in(60)).await.unwrap()[0];
+        add_voters(&nodes.env, &admin, &rest, ms(60_000), drop).await.unwrap();
+        assert!(matches!(nodes.plan(&admin).await, Err(NoRecovery::HasLeader { .. })));
+        nodes.kill("log-va", Loss::Unsynced);
+        let last = clients[1].append(vec!["last".into()], nodes.deadline_in(60)).await.unwrap()[0];
         assert_eq!(last.epoch, plan.epoch);
-        let all = cluster.read_all(&clients[2], last.index.next()).await;
+        let all = nodes.read_all(&clients[2], last.index.next()).await;
         for (n, index) in before.iter().enumerate() {
             assert_eq!(all[index], format!("before {n}"), "a retained entry is missing");
         }
@@ -188,24 +173,24 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
 
 #[test]
 fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
-    for seed in seeds(80..84) {
-        story(seed, &FIVE, async |mut cluster| {
-            let client = cluster.client("va");
-            let admin = cluster.operator("va");
-            cluster.append(&client, "first").await;
+    for seed in seeds(80..amount(82, 84)) {
+        story(seed, &FIVE, async |mut nodes| {
+            let client = nodes.client("va");
+            let admin = nodes.operator("va");
+            nodes.append(&client, "first").await;
             // One survivor was down during the last append.
             let lagging = ["va-1", "va-2"][seed as usize % 2];
             let other = ["va-2", "va-1"][seed as usize % 2];
-            cluster.kill(lagging, Loss::Unsynced);
-            let last = cluster.append(&client, "second").await;
-            let has = |c: &Cluster| c.info(other).unwrap().last >= Some(last);
-            cluster.wait(|c| has(c).then_some(())).await;
+            nodes.kill(lagging, Loss::Unsynced);
+            let last = nodes.append(&client, "second").await.index;
+            let has = |c: &LogNodes| c.info(other).unwrap().last >= Some(last);
+            nodes.wait(|c| has(c).then_some(())).await;
             for host in ["or-1", "or-2", "ie-1"] {
-                cluster.kill(host, Loss::Unsynced);
+                nodes.kill(host, Loss::Unsynced);
             }
-            cluster.start(lagging).await;
-            cluster.env.sleep(ms(15_000)).await;
-            let plan = cluster.plan(&admin).await.unwrap();
+            nodes.start(lagging).await;
+            nodes.env.sleep(ms(15_000)).await;
+            let plan = nodes.plan(&admin).await.unwrap();
             // The lagging one may have caught up meanwhile.
             let kept = last_kept(&plan);
             assert!(kept >= last, "seed {seed}: {plan}");
@@ -213,7 +198,7 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
             // The node itself refuses a plan for another state.
             let mut stale = plan.clone();
             stale.orders[0].seen.last = stale.orders[0].seen.last.map(|last| LogIndex(last.0 - 1));
-            let refused = cluster.carry_out(&admin, &stale).await.unwrap_err();
+            let refused = nodes.carry_out(&admin, &stale).await.unwrap_err();
             assert!(refused.message.contains("the plan is outdated"), "{refused}");
             // No log is archived before another node has taken over.
             let mut hasty = plan.clone();
@@ -223,18 +208,18 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
                 .recover(
                     &hasty.orders[0].node,
                     &beam_wire::message::log::LogRecover { order: Some(hasty.orders[0].clone()) },
-                    cluster.deadline_in(10),
+                    nodes.deadline_in(10),
                 )
                 .await
                 .unwrap_err();
             assert!(refused.message.contains("does not confirm that epoch"), "{refused}");
-            cluster.carry_out(&admin, &plan).await.unwrap();
-            let after = cluster.append(&client, "third").await;
-            let all = cluster.read_all(&client, after.next()).await;
+            nodes.carry_out(&admin, &plan).await.unwrap();
+            let after = nodes.append(&client, "third").await.index;
+            let all = nodes.read_all(&client, after.next()).await;
             assert_eq!((&all[&last][..], &all[&after][..]), (&b"second"[..], &b"third"[..]));
             let archived =
                 [lagging, other].into_iter().find(|host| *host != plan.founder.as_str()).unwrap();
-            assert_eq!(cluster.info(archived).unwrap().last, None);
+            assert_eq!(nodes.info(archived).unwrap().last, None);
         });
     }
 }
@@ -243,22 +228,22 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
 /// continue in the new epoch.
 #[test]
 fn only_readers_of_lost_entries_get_an_error() {
-    story(90, &THREE, async |mut cluster| {
-        let (near, far) = (cluster.client("va"), cluster.client("or"));
-        let admin = cluster.operator("va");
-        let common = cluster.append(&far, "common").await;
-        cluster.wait(|c| (c.info("log-va").unwrap().committed >= Some(common)).then_some(())).await;
+    story(90, &THREE, async |mut nodes| {
+        let (near, far) = (nodes.client("va"), nodes.client("or"));
+        let admin = nodes.operator("va");
+        let common = nodes.append(&far, "common").await.index;
+        nodes.wait(|c| (c.info("log-va").unwrap().committed >= Some(common)).then_some(())).await;
         // Entries that the survivor does not receive.
-        cluster.cut_off("va");
-        let lost = cluster.append(&far, "lost").await;
+        nodes.cut_off("va");
+        let lost = nodes.append(&far, "lost").await.index;
         assert!(lost > common);
-        cluster.lose(&["log-or", "log-ie"]).await;
-        cluster.world.net().heal();
-        let plan = cluster.plan(&admin).await.unwrap();
+        nodes.lose(&["log-or", "log-ie"]).await;
+        nodes.world.net().heal();
+        let plan = nodes.plan(&admin).await.unwrap();
         let kept = last_kept(&plan);
         assert!(kept >= common && kept < lost, "{kept}");
-        cluster.carry_out(&admin, &plan).await.unwrap();
-        let after = cluster.append(&near, "after").await;
+        nodes.carry_out(&admin, &plan).await.unwrap();
+        let after = nodes.append(&near, "after").await.index;
         // A reader beyond the retained entries, then one within them.
         let error = near.read(Some(Epoch(1)), lost.next(), true).next().await.unwrap_err();
         assert_eq!((error.code, &error.retry), (Code::WrongEpoch, &Retry::Never), "{error}");
@@ -271,10 +256,10 @@ fn only_readers_of_lost_entries_get_an_error() {
             near.read(Some(Epoch(plan.epoch.0 - 1)), LogIndex(1), true).next().await.unwrap_err();
         assert!(error.message.contains("another log"), "{error}");
         // The lost nodes return with the lost entries, which must not become visible.
-        cluster.start("log-or").await;
-        cluster.start("log-ie").await;
-        cluster.env.sleep(ms(5_000)).await;
-        let all = cluster.read_all(&far, after.next()).await;
+        nodes.start("log-or").await;
+        nodes.start("log-ie").await;
+        nodes.env.sleep(ms(5_000)).await;
+        let all = nodes.read_all(&far, after.next()).await;
         assert_ne!(all.get(&lost).map(|body| &body[..]), Some(&b"lost"[..]));
         let refused = far.read(Some(Epoch(1)), lost.next(), true).next().await.unwrap_err();
         assert_eq!(refused.code, Code::WrongEpoch);
@@ -284,26 +269,26 @@ fn only_readers_of_lost_entries_get_an_error() {
 /// Prevents a leader of the old epoch, to which clients could write.
 #[test]
 fn nodes_that_a_recovery_left_behind_start_no_election() {
-    story(75, &THREE, async |mut cluster| {
-        let (client, admin) = (cluster.client("va"), cluster.operator("va"));
-        cluster.append(&client, "before").await;
+    story(75, &THREE, async |mut nodes| {
+        let (client, admin) = (nodes.client("va"), nodes.operator("va"));
+        nodes.append(&client, "before").await;
         // The others keep their leader, and could elect each other.
-        cluster.cut_off("va");
-        cluster.env.sleep(ms(15_000)).await;
-        let plan = cluster.plan(&admin).await.unwrap();
-        cluster.carry_out(&admin, &plan).await.unwrap();
-        cluster.world.net().heal();
-        cluster.env.sleep(ms(5_000)).await;
-        let leader = cluster.info("log-or").unwrap().leader.unwrap().to_string();
+        nodes.cut_off("va");
+        nodes.env.sleep(ms(15_000)).await;
+        let plan = nodes.plan(&admin).await.unwrap();
+        nodes.carry_out(&admin, &plan).await.unwrap();
+        nodes.world.net().heal();
+        nodes.env.sleep(ms(5_000)).await;
+        let leader = nodes.info("log-or").unwrap().leader.unwrap().to_string();
         let terms =
-            |cluster: &Cluster| ["log-or", "log-ie"].map(|host| cluster.info(host).unwrap().term);
-        let before = terms(&cluster);
+            |nodes: &LogNodes| ["log-or", "log-ie"].map(|host| nodes.info(host).unwrap().term);
+        let before = terms(&nodes);
         // One of them misses its leader, which then returns and would vote for it.
-        cluster.kill(&leader, Loss::Unsynced);
-        cluster.env.sleep(ms(5_000)).await;
-        cluster.start(&leader).await;
-        cluster.env.sleep(ms(20_000)).await;
-        assert_eq!(terms(&cluster), before);
+        nodes.kill(&leader, Loss::Unsynced);
+        nodes.env.sleep(ms(5_000)).await;
+        nodes.start(&leader).await;
+        nodes.env.sleep(ms(20_000)).await;
+        assert_eq!(terms(&nodes), before);
     });
 }
 
@@ -311,25 +296,24 @@ fn nodes_that_a_recovery_left_behind_start_no_election() {
 /// command reports them both.
 #[test]
 fn two_recoveries_create_separate_epochs() {
-    story(95, &FIVE, async |mut cluster| {
-        let client = cluster.client("va");
-        let (here, there) = (cluster.operator("va"), cluster.operator("or"));
-        cluster.append(&client, "common").await;
-        cluster.kill("ie-1", Loss::Unsynced);
-        cluster.cut_off("va");
-        cluster.env.sleep(ms(20_000)).await;
-        let (one, other) =
-            (cluster.plan(&here).await.unwrap(), cluster.plan(&there).await.unwrap());
+    story(95, &FIVE, async |mut nodes| {
+        let client = nodes.client("va");
+        let (here, there) = (nodes.operator("va"), nodes.operator("or"));
+        nodes.append(&client, "common").await;
+        nodes.kill("ie-1", Loss::Unsynced);
+        nodes.cut_off("va");
+        nodes.env.sleep(ms(20_000)).await;
+        let (one, other) = (nodes.plan(&here).await.unwrap(), nodes.plan(&there).await.unwrap());
         assert_ne!((one.token, one.epoch), (other.token, other.epoch));
-        cluster.carry_out(&here, &one).await.unwrap();
-        cluster.carry_out(&there, &other).await.unwrap();
-        cluster.world.net().heal();
-        cluster.env.sleep(ms(10_000)).await;
-        let error = cluster.plan(&here).await.unwrap_err();
+        nodes.carry_out(&here, &one).await.unwrap();
+        nodes.carry_out(&there, &other).await.unwrap();
+        nodes.world.net().heal();
+        nodes.env.sleep(ms(10_000)).await;
+        let error = nodes.plan(&here).await.unwrap_err();
         assert!(matches!(error, NoRecovery::Diverged { .. }), "{error}");
         let (founder, rival) = (one.founder.as_str(), other.founder.as_str());
         let members = |host: &str| -> Vec<String> {
-            cluster.info(host).unwrap().members.iter().map(|m| m.node.to_string()).collect()
+            nodes.info(host).unwrap().members.iter().map(|m| m.node.to_string()).collect()
         };
         assert_eq!(
             (members(founder), members(rival)),

@@ -1,17 +1,15 @@
 //! A follower that has fallen behind while a load fills its link.
 
-use super::{BATCH_BYTES, DATACENTERS, Site, load, mbit, run};
-use anyhow::{Context, Result, ensure};
-use beam_testbed::name;
+use super::{BATCH_BYTES, DATACENTERS, LimitedLinks, load, mbit, run};
+use anyhow::{Result, ensure};
 use beam_tests::{ms, seconds};
 use std::time::Duration;
 
-impl Site {
+impl LimitedLinks {
     /// The log node of `ie` sends and receives nothing for a while, which begins soon.
     async fn pause_follower(&self, pause: Duration) -> Result<()> {
         self.env.sleep(seconds(1)).await;
-        let node = self.cluster.topology.node(&name("log-ie")).context("ie has a log node")?;
-        self.cluster.world.net().stall(node.bind(), pause);
+        self.cluster.world.net().stall(self.cluster.address("log-ie"), pause);
         self.env.sleep(pause).await;
         Ok(())
     }
@@ -27,14 +25,14 @@ impl Site {
 
 #[test]
 fn a_follower_that_has_paused_catches_up_during_a_load() {
-    run(21, async |site| {
-        site.limit_links(mbit(20));
+    run(21, async |story| {
+        story.limit_links(mbit(20));
         let afterwards = async {
-            site.pause_follower(seconds(2)).await?;
-            site.env.sleep(seconds(12)).await;
-            site.beside_small_calls(&["ie"], site.env.sleep(seconds(5))).await
+            story.pause_follower(seconds(2)).await?;
+            story.env.sleep(seconds(12)).await;
+            story.beside_small_calls(&["ie"], story.env.sleep(seconds(5))).await
         };
-        let (time, ((), slowest)) = tokio::try_join!(site.time_load(56), afterwards)?;
+        let (time, ((), slowest)) = tokio::try_join!(story.time_load(56), afterwards)?;
         ensure!(
             time < 1.5 && slowest < ms(1200),
             "{time:.2} times as long, and a small call took {slowest:?}"
@@ -47,10 +45,10 @@ fn a_follower_that_has_paused_catches_up_during_a_load() {
 /// third of the leader's uplink.
 #[test]
 fn views_return_to_a_follower_that_has_paused() {
-    run(22, async |site| {
-        DATACENTERS.iter().for_each(|from| site.limit_uplink(from, Some(mbit(20))));
-        let loading = site.beside_small_calls(&DATACENTERS, site.time_load(24));
-        let ((time, slowest), ()) = tokio::try_join!(loading, site.pause_follower(seconds(2)))?;
+    run(22, async |story| {
+        DATACENTERS.iter().for_each(|from| story.limit_uplink(from, Some(mbit(20))));
+        let loading = story.beside_small_calls(&DATACENTERS, story.time_load(24));
+        let ((time, slowest), ()) = tokio::try_join!(loading, story.pause_follower(seconds(2)))?;
         let time = time?;
         ensure!(
             time < 2.7 && slowest < seconds(5),
@@ -62,12 +60,12 @@ fn views_return_to_a_follower_that_has_paused() {
 
 #[test]
 fn a_follower_behind_a_thinner_link_does_not_pace_a_load() {
-    run(23, async |site| {
-        site.limit_links(mbit(20));
-        for (from, to) in site.directions("va", "ie") {
-            site.cluster.world.net().limit_shared(from, to, mbit(4), 99);
+    run(23, async |story| {
+        story.limit_links(mbit(20));
+        for (from, to) in story.directions("va", "ie") {
+            story.cluster.world.net().limit_shared(from, to, mbit(4), 99);
         }
-        let time = site.time_load(40).await?;
+        let time = story.time_load(40).await?;
         ensure!(time < 1.5, "{time:.2} times as long");
         Ok(())
     });

@@ -1,12 +1,11 @@
 //! A leader whose keepalives pass, but whose entries do not.
 
-use super::{DATACENTERS, Site, batch, large_batch, mbit, others};
+use super::{DATACENTERS, LimitedLinks, batch, large_batch, mbit, others, run};
 use anyhow::{Result, ensure};
 use beam_disk::sim::Loss;
-use beam_testbed::{eventually, name};
-use beam_tests::{ms, seconds, with_large_stack};
-use beam_wire::env::sim::{Bottleneck, SimWorld};
-use std::sync::Arc;
+use beam_remote::log::RemoteLog;
+use beam_tests::{amount, eventually, ms, name, seconds};
+use beam_wire::env::sim::Bottleneck;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
@@ -16,67 +15,59 @@ enum Fault {
 }
 
 impl Fault {
-    fn set(self, site: &Site, is_on: bool) {
+    fn set(self, story: &LimitedLinks, is_on: bool) {
         let directions = |other| match self {
-            Fault::LargePacketsOut => site.directions("va", other),
-            Fault::LargePacketsIn => site.directions(other, "va"),
+            Fault::LargePacketsOut => story.directions("va", other),
+            Fault::LargePacketsIn => story.directions(other, "va"),
             Fault::ThinUplink => Vec::new(),
         };
         for (from, to) in others("va").flat_map(directions) {
-            site.cluster.world.net().limit_packets(from, to, is_on.then_some(1100));
+            story.cluster.world.net().limit_packets(from, to, is_on.then_some(1100));
         }
         if matches!(self, Fault::ThinUplink) {
-            site.limit_uplink("va", is_on.then_some(Bottleneck { queue: ms(20), ..mbit(1) }));
+            story.limit_uplink("va", is_on.then_some(Bottleneck { queue: ms(20), ..mbit(1) }));
         }
     }
 }
 
-async fn warnings(site: &Site, datacenter: &str) -> Result<String> {
-    let node = name(&format!("log-{datacenter}"));
-    Ok(site
-        .log
-        .status(&node, site.env.now() + seconds(5))
-        .await?
-        .warnings
-        .into_iter()
-        .map(|warning| warning.message)
-        .collect::<String>())
+async fn warnings_of_va(story: &LimitedLinks, log: &RemoteLog) -> Result<String> {
+    let status = log.status(&name("log-va"), story.env.now() + seconds(5)).await?;
+    Ok(status.warnings.into_iter().map(|warning| warning.message).collect())
 }
 
-async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
-    let mut site = Site::start(world).await?;
-    let in_va = site.cluster.log(&name("va"))?;
-    fault.set(&site, true);
+/// Checks that no call waits long for a leader with a fault.
+async fn is_replaced(story: &LimitedLinks, fault: Fault) -> Result<()> {
+    fault.set(story, true);
 
     let facts = if matches!(fault, Fault::ThinUplink) { large_batch(0) } else { batch(0, 1, 4000) };
     let (written, slowest) =
-        site.beside_small_calls(&["or", "ie"], site.client("or").write(facts)).await?;
+        story.beside_small_calls(&["or", "ie"], story.client("or").write(facts)).await?;
     written?;
     println!("{fault:?}: {slowest:?}");
     ensure!(slowest < seconds(5), "{fault:?}: a small call took {slowest:?}");
-    let successor = site.leader().await?;
-    ensure!(successor.0 != "log-va", "{fault:?}");
+    ensure!(story.leader().await?.0 != "log-va", "{fault:?}");
+    Ok(())
+}
 
-    let ((), slowest) = site.beside_small_calls(&["or", "ie"], site.env.sleep(seconds(40))).await?;
+/// Checks that the successor leads until the fault has ended.
+async fn returns_when_sound(story: &LimitedLinks, in_va: &RemoteLog, fault: Fault) -> Result<()> {
+    let successor = story.leader().await?;
+
+    let ((), slowest) =
+        story.beside_small_calls(&["or", "ie"], story.env.sleep(seconds(40))).await?;
     ensure!(
-        slowest < seconds(1) && site.leader().await? == successor,
+        slowest < seconds(1) && story.leader().await? == successor,
         "{fault:?}: leadership has moved again"
     );
-    let warnings = in_va
-        .status(&name("log-va"), site.env.now() + seconds(5))
-        .await?
-        .warnings
-        .into_iter()
-        .map(|warning| warning.message)
-        .collect::<String>();
+    let warnings = warnings_of_va(story, in_va).await?;
     let names_links = warnings.contains("stepped down")
         && ["log-ie", "log-or"].iter().all(|to| warnings.contains(to));
     // In that direction, the keepalives are no longer acknowledged either, so the others replace
     // the leader.
     ensure!(names_links || matches!(fault, Fault::LargePacketsIn), "{fault:?}: {warnings}");
 
-    fault.set(&site, false);
-    let leads = async || site.leader().await;
+    fault.set(story, false);
+    let leads = async || story.leader().await;
     eventually("leadership returns")
         .within(seconds(90))
         .sees(leads, |(leader, _)| leader == "log-va")
@@ -86,8 +77,17 @@ async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
 
 #[test]
 fn a_leader_that_commits_nothing_is_replaced_and_returns_only_when_it_is_sound() {
-    for fault in [Fault::LargePacketsOut, Fault::LargePacketsIn, Fault::ThinUplink] {
-        with_large_stack(move || SimWorld::run(11, |world| replace(world, fault)));
+    let faults = [Fault::ThinUplink, Fault::LargePacketsOut, Fault::LargePacketsIn];
+    for (number, fault) in faults.into_iter().enumerate() {
+        run(11, async |mut story| {
+            let in_va = story.cluster.log("va")?;
+            is_replaced(&story, fault).await?;
+            // This half takes minutes of virtual time.
+            if amount(number == 0, true) {
+                returns_when_sound(&story, &in_va, fault).await?;
+            }
+            Ok(())
+        });
     }
 }
 
@@ -96,7 +96,14 @@ fn a_leader_that_commits_nothing_is_replaced_and_returns_only_when_it_is_sound()
 #[test]
 fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
     for seed in [1, 4] {
-        with_large_stack(move || SimWorld::run(seed, |world| replace(world, Fault::ThinUplink)));
+        run(seed, async |mut story| {
+            let in_va = story.cluster.log("va")?;
+            is_replaced(&story, Fault::ThinUplink).await?;
+            if amount(false, true) {
+                returns_when_sound(&story, &in_va, Fault::ThinUplink).await?;
+            }
+            Ok(())
+        });
     }
 }
 
@@ -105,74 +112,64 @@ fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
 #[test]
 fn a_leader_is_replaced_although_a_voter_has_a_much_longer_lease() {
     for (lease, replaced_within) in [(seconds(5), seconds(12)), (seconds(12), seconds(35))] {
-        with_large_stack(move || {
-            SimWorld::run(14, async |world| {
-                let mut site = Site::start(world).await?;
-                site.cluster.kill_node(&name("log-ie"), Loss::Nothing).await;
-                Arc::make_mut(&mut site.cluster.topology).log.election =
-                    Some((lease * 5 / 7, lease));
-                site.cluster.start_node(&name("log-ie")).await?;
-                site.env.sleep(seconds(5)).await;
-                ensure!(site.leader().await?.0 == "log-va");
+        run(14, async |mut story| {
+            story.cluster.kill_node("log-ie", Loss::Nothing).await;
+            story
+                .cluster
+                .edit_topology(|topology| topology.log.election = Some((lease * 5 / 7, lease)));
+            story.cluster.start_node("log-ie").await?;
+            story.env.sleep(seconds(5)).await;
+            ensure!(story.leader().await?.0 == "log-va");
 
-                Fault::LargePacketsOut.set(&site, true);
-                let began = site.env.now();
-                site.client("or").write(batch(0, 1, 4000)).await?;
-                let waited = site.env.now() - began;
-                ensure!(
-                    waited < replaced_within,
-                    "the write took {waited:?} with a lease of {lease:?}"
-                );
-                Ok(())
-            })
+            Fault::LargePacketsOut.set(&story, true);
+            let began = story.env.now();
+            story.client("or").write(batch(0, 1, 4000)).await?;
+            let waited = story.env.now() - began;
+            ensure!(
+                waited < replaced_within,
+                "the write took {waited:?} with a lease of {lease:?}"
+            );
+            Ok(())
         });
     }
 }
 
 #[test]
 fn a_slow_leader_stays_if_every_other_would_be_as_slow() {
-    with_large_stack(|| {
-        SimWorld::run(12, async |world| {
-            let site = Site::start(world).await?;
-            let leader = site.leader().await?;
-            DATACENTERS.iter().for_each(|datacenter| site.limit_uplink(datacenter, Some(mbit(2))));
-            let looking = async {
-                site.env.sleep(seconds(4)).await;
-                warnings(&site, "va").await
-            };
-            let (loaded, warnings) = futures::join!(super::load(site.client("va"), 3), looking);
-            loaded?;
-            ensure!(site.leader().await? == leader);
-            let warnings = warnings?;
-            ensure!(
-                warnings.contains("KiB wait for a majority")
-                    && warnings.contains("kbit/s to log-ie"),
-                "{warnings}"
-            );
-            Ok(())
-        })
+    run(12, async |story| {
+        let leader = story.leader().await?;
+        DATACENTERS.iter().for_each(|datacenter| story.limit_uplink(datacenter, Some(mbit(2))));
+        let looking = async {
+            story.env.sleep(seconds(4)).await;
+            warnings_of_va(&story, &story.log).await
+        };
+        let (loaded, warnings) = futures::join!(super::load(story.client("va"), 3), looking);
+        loaded?;
+        ensure!(story.leader().await? == leader);
+        let warnings = warnings?;
+        ensure!(
+            warnings.contains("KiB wait for a majority") && warnings.contains("kbit/s to log-ie"),
+            "{warnings}"
+        );
+        Ok(())
     });
 }
 
 #[test]
 fn leadership_does_not_follow_a_disk_that_stalls_again_and_again() {
-    with_large_stack(|| {
-        SimWorld::run(13, async |world| {
-            let site = Site::start(world).await?;
-            let (first_term, disk) =
-                (site.leader().await?.1, site.cluster.disk(&name("log-va")).expect("a log node"));
-            let stalling = async {
-                for _ in 0..6 {
-                    disk.hang_syncs(true);
-                    site.env.sleep(ms(2500)).await;
-                    disk.hang_syncs(false);
-                    site.env.sleep(ms(6500)).await;
-                }
-            };
-            site.beside_small_calls(&["or"], stalling).await?;
-            let changes = site.leader().await?.1 - first_term;
-            ensure!(changes <= 3, "leadership has moved {changes} times");
-            Ok(())
-        })
+    run(13, async |story| {
+        let (first_term, disk) = (story.leader().await?.1, story.cluster.log_disk("log-va"));
+        let stalling = async {
+            for _ in 0..6 {
+                disk.hang_syncs(true);
+                story.env.sleep(ms(2500)).await;
+                disk.hang_syncs(false);
+                story.env.sleep(ms(6500)).await;
+            }
+        };
+        story.beside_small_calls(&["or"], stalling).await?;
+        let changes = story.leader().await?.1 - first_term;
+        ensure!(changes <= 3, "leadership has moved {changes} times");
+        Ok(())
     });
 }

@@ -7,10 +7,10 @@ mod writers;
 use anyhow::{Context, Result};
 use beam_client::{Builder, Client, Position, Term};
 use beam_remote::log::RemoteLog;
-use beam_testbed::name;
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_tests::layouts::one_view_each;
+use beam_tests::{ClientExt, SimCluster, eventually, iri, ms, name, noise, seconds, simulate, urn};
+use beam_wire::env::Env;
 use beam_wire::env::sim::{Bottleneck, SimWorld};
-use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entry;
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name, Role};
@@ -22,7 +22,7 @@ use std::time::Duration;
 const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
 /// Three datacenters with one view and two api nodes each. `va` leads.
-struct Site {
+struct LimitedLinks {
     cluster: SimCluster,
     env: Env,
     log: RemoteLog,
@@ -31,34 +31,25 @@ struct Site {
 }
 
 fn small(topology: &mut Topology) {
-    topology.verdicts.slots_log2 = 14;
-    topology.log.preferred = Some(name("va"));
-    let mut has_view = Vec::new();
-    for node in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)) {
-        node.serves = beam_testbed::partition(1, 1);
-        node.roles = if has_view.contains(&node.datacenter) {
-            Vec::new()
-        } else {
-            vec![Role::View, Role::Api]
-        };
-        has_view.push(node.datacenter.clone());
+    one_view_each(topology);
+    for view in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)) {
+        view.roles = vec![Role::View, Role::Api];
     }
-    topology.nodes.retain(|node| !node.roles.is_empty());
 }
 
-impl Site {
-    async fn start(world: SimWorld) -> Result<Site> {
-        let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, small).await?;
-        let clients = cluster.clients_everywhere(seconds(60)).await?;
-        let site = Site { env: cluster.env(), log: cluster.log(&name("or"))?, clients, cluster };
-        site.env.sleep(seconds(1)).await;
-        let leads = async || site.leader().await;
-        beam_testbed::eventually("va leads")
+impl LimitedLinks {
+    async fn start(world: SimWorld) -> Result<LimitedLinks> {
+        let mut cluster = SimCluster::start_with(world, small).await?;
+        let clients = cluster.clients_everywhere().await?;
+        let story = LimitedLinks { env: cluster.env(), log: cluster.log("or")?, clients, cluster };
+        story.env.sleep(seconds(1)).await;
+        let leads = async || story.leader().await;
+        eventually("va leads")
             .within(seconds(60))
             .sees(leads, |(leader, _)| leader == "log-va")
             .await?;
-        site.env.sleep(seconds(1)).await;
-        Ok(site)
+        story.env.sleep(seconds(1)).await;
+        Ok(story)
     }
 
     fn client(&self, datacenter: &str) -> &Client {
@@ -73,7 +64,7 @@ impl Site {
 
     /// All directions from one datacenter to another.
     fn directions(&self, from: &str, to: &str) -> Vec<(SocketAddr, SocketAddr)> {
-        let [from, to] = [from, to].map(|datacenter| self.cluster.addresses(&name(datacenter)));
+        let [from, to] = [from, to].map(|datacenter| self.cluster.addresses(datacenter));
         from.iter().flat_map(|from| to.iter().map(|to| (*from, *to))).collect()
     }
 
@@ -131,13 +122,8 @@ impl Site {
         let call = async |datacenter: &&str| -> Result<()> {
             loop {
                 begin_call(datacenter);
-                let mut fact = Builder::new();
-                fact.insert(
-                    [datacenter.to_string(), "p".into(), self.env.random_u64().to_string()]
-                        .map(|name| Term::Iri(format!("urn:{name}"))),
-                    None,
-                )?;
-                self.client(datacenter).write(fact).await?;
+                let fact = [urn(datacenter), urn("p"), urn(self.env.random_u64())];
+                self.client(datacenter).insert(fact).await?;
                 begin_call(datacenter);
                 self.client(datacenter).query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
                 begin_call(datacenter);
@@ -156,10 +142,8 @@ impl Site {
     }
 }
 
-fn run<F: Future<Output = Result<()>>>(seed: u64, story: impl FnOnce(Site) -> F + Send + 'static) {
-    with_large_stack(move || {
-        SimWorld::run(seed, async |world| story(Site::start(world).await?).await)
-    });
+fn run<T>(seed: u64, story: impl AsyncFnOnce(LimitedLinks) -> Result<T>) -> T {
+    simulate(seed, async |world| story(LimitedLinks::start(world).await?).await)
 }
 
 fn others(datacenter: &str) -> impl Iterator<Item = &'static str> {
@@ -174,8 +158,8 @@ fn mbit(per_second: u64) -> Bottleneck {
 /// Facts with random texts, which do not compress.
 fn facts(seed: u64, count: usize, text_bytes: usize) -> impl Iterator<Item = [Term; 3]> {
     (0..count).map(move |n| {
-        let text = Term::string(beam_tests::noise(seed ^ (n as u64) << 32, text_bytes));
-        [Term::Iri(format!("urn:{seed}:{n}")), Term::Iri("urn:text".into()), text]
+        let text = Term::string(noise(seed ^ (n as u64) << 32, text_bytes));
+        [iri(format!("urn:{seed}:{n}")), iri("urn:text"), text]
     })
 }
 

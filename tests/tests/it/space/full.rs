@@ -1,10 +1,10 @@
 //! Inserts are refused before a disk or a quota is full, and all that makes room goes on.
 
-use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
+use super::{TEXT_BYTES, ensure_readable, fact, graph, insert, refusal, run, run_with, used_bytes};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, Position, Term};
-use beam_testbed::eventually;
-use beam_tests::{noise, seconds};
+use beam_tests::layouts::logs_and_va;
+use beam_tests::{SimCluster, amount, eventually, iri, name, noise, seconds};
 use beam_wire::Role;
 use beam_wire::message::vitals::ApiReady;
 use beam_wire::settings::SETTINGS_GRAPH;
@@ -12,11 +12,11 @@ use beam_wire::settings::SETTINGS_GRAPH;
 const DISK_BYTES: u64 = 8 << 20;
 
 /// Gives these views small disks.
-async fn shrink(site: &Site, is_small: fn(&str) -> bool) {
-    for view in site.views().iter().filter(|view| is_small(view.as_str())) {
-        site.cluster.set_view_disk_size(view, Some(DISK_BYTES));
+async fn shrink(cluster: &SimCluster, is_small: fn(&str) -> bool) {
+    for view in cluster.names(Role::View).iter().filter(|view| is_small(view.as_str())) {
+        cluster.set_view_disk_size(view, Some(DISK_BYTES));
     }
-    site.env.sleep(seconds(7)).await;
+    cluster.sleep(seconds(7)).await;
 }
 
 /// Inserts until that is still refused after the views have merged their files. Returns how many
@@ -46,36 +46,41 @@ async fn inserts_resume(client: &Client) -> Result<()> {
 
 #[test]
 fn full_views_refuse_inserts_until_something_is_removed() {
-    for (seed, removal) in [
+    let removals = [
         (1, "DROP GRAPH <urn:graph>"),
         (2, "DELETE WHERE { GRAPH ?g { ?s <urn:text> ?o } }"),
         (3, ""),
-    ] {
-        run(seed, async move |site| {
-            site.admin.create_database("tenant").await?;
-            let tenant = site.admin.database("tenant");
-            shrink(&site, |_| true).await;
+    ];
+    for (seed, removal) in removals.into_iter().take(amount(1, 3)) {
+        run(seed, async |cluster, admin| {
+            admin.create_database("tenant").await?;
+            let tenant = admin.database("tenant");
+            shrink(&cluster, |_| true).await;
 
             let (_, message) = fill(&tenant).await?;
             ensure!(
                 message.contains("view-va-") && message.contains("drop a graph or a database"),
                 "{message}"
             );
-            site.env.sleep(seconds(3)).await;
-            ensure!(site.used_bytes() > DISK_BYTES / 2, "refused at {} bytes", site.used_bytes());
-            site.ensure_readable().await?;
-            site.admin.check_ready(ApiReady::Read(Position::Latest)).await?;
+            cluster.sleep(seconds(3)).await;
+            ensure!(
+                used_bytes(&cluster) > DISK_BYTES / 2,
+                "refused at {} bytes",
+                used_bytes(&cluster)
+            );
+            ensure_readable(&admin).await?;
+            admin.check_ready(ApiReady::Read(Position::Latest)).await?;
 
             match removal {
-                "" => drop(site.admin.drop_database("tenant").await?),
+                "" => drop(admin.drop_database("tenant").await?),
                 update => drop(tenant.update(update).await?),
             }
-            inserts_resume(&site.admin).await.context(removal)?;
-            site.admin.check_ready(ApiReady::Write).await?;
+            inserts_resume(&admin).await.context(removal)?;
+            admin.check_ready(ApiReady::Write).await?;
             let freed =
                 eventually(format!("all replicas free the space: {removal}")).within(seconds(30));
             freed
-                .sees(async || Ok(site.used_bytes()), |used_bytes| *used_bytes < DISK_BYTES / 2)
+                .sees(async || Ok(used_bytes(&cluster)), |used_bytes| *used_bytes < DISK_BYTES / 2)
                 .await?;
             Ok(())
         });
@@ -84,42 +89,42 @@ fn full_views_refuse_inserts_until_something_is_removed() {
 
 #[test]
 fn a_transaction_that_is_larger_than_the_disks_is_refused_and_leaves_nothing() {
-    run(4, async |site| {
-        shrink(&site, |_| true).await;
+    run(4, async |cluster, admin| {
+        shrink(&cluster, |_| true).await;
         let upload = async {
-            let mut bulk = site.admin.bulk().await?;
+            let mut bulk = admin.bulk().await?;
             for number in 0..4 * DISK_BYTES / TEXT_BYTES as u64 {
                 bulk.insert(fact(number), graph()).await?;
             }
             bulk.commit().await
         };
         refusal(upload.await)?;
-        site.ensure_readable().await?;
+        ensure_readable(&admin).await?;
 
-        inserts_resume(&site.admin).await?;
-        site.env.sleep(seconds(30)).await;
-        ensure!(site.used_bytes() < DISK_BYTES / 8, "{} bytes are left", site.used_bytes());
+        inserts_resume(&admin).await?;
+        cluster.sleep(seconds(30)).await;
+        ensure!(used_bytes(&cluster) < DISK_BYTES / 8, "{} bytes are left", used_bytes(&cluster));
         Ok(())
     });
 }
 
 #[test]
 fn inserts_go_on_while_each_partition_has_a_replica_with_room() {
-    run(5, async |site| {
-        shrink(&site, |view| view.ends_with('a')).await;
+    run(5, async |cluster, admin| {
+        shrink(&cluster, |view| view.ends_with('a')).await;
         for number in 0..3 * DISK_BYTES / TEXT_BYTES as u64 {
-            insert(&site.admin, number).await?;
+            insert(&admin, number).await?;
         }
-        site.ensure_readable().await
+        ensure_readable(&admin).await
     });
 }
 
 #[test]
 fn a_quota_limits_only_its_database_and_only_inserts() {
     const QUOTA_BYTES: u64 = 1 << 20;
-    run(6, async |site| {
-        site.admin.create_database("tenant").await?;
-        let tenant = site.admin.database("tenant");
+    run(6, async |_cluster, admin| {
+        admin.create_database("tenant").await?;
+        let tenant = admin.database("tenant");
         tenant.set_quota(Some(QUOTA_BYTES)).await?;
 
         let (taken, message) = fill(&tenant).await?;
@@ -129,7 +134,7 @@ fn a_quota_limits_only_its_database_and_only_inserts() {
             (QUOTA_BYTES / 4..QUOTA_BYTES * 2).contains(&taken_bytes),
             "{taken_bytes} bytes were taken"
         );
-        insert(&site.admin, 0).await?;
+        insert(&admin, 0).await?;
 
         let mut deletes = Builder::new();
         (0..taken).try_for_each(|number| deletes.delete(fact(number), graph()))?;
@@ -145,16 +150,16 @@ fn a_quota_limits_only_its_database_and_only_inserts() {
 
 #[test]
 fn a_log_that_is_short_of_room_is_truncated_on_a_quiet_cluster() {
-    run(9, async |site| {
-        let mut bulk = site.admin.bulk().await?;
+    run_with(9, logs_and_va, async |cluster, admin| {
+        let mut bulk = admin.bulk().await?;
         for number in 0..DISK_BYTES / TEXT_BYTES as u64 {
             bulk.insert(fact(number), graph()).await?;
         }
         bulk.commit().await?;
-        site.env.sleep(seconds(120)).await;
+        cluster.sleep(seconds(120)).await;
 
-        let log_nodes = site.cluster.topology.nodes_with(Role::Log);
-        let disks = Vec::from_iter(log_nodes.filter_map(|node| site.cluster.disk(&node.name)));
+        let disks =
+            Vec::from_iter(cluster.names(Role::Log).iter().map(|node| cluster.log_disk(node)));
         let used_bytes = || disks.iter().map(|disk| disk.used()).max().unwrap_or_default();
         let before = used_bytes();
         disks.iter().for_each(|disk| disk.set_size(Some(before / 5 * 6)));
@@ -163,19 +168,19 @@ fn a_log_that_is_short_of_room_is_truncated_on_a_quiet_cluster() {
         returns
             .sees(async || Ok(used_bytes()), |used_bytes| used_bytes + DISK_BYTES / 4 < before)
             .await?;
-        site.ensure_readable().await
+        ensure_readable(&admin).await
     });
 }
 
 /// Another program has filled the disks, so the views apply nothing.
 #[test]
 fn the_checks_fail_while_no_view_reaches_the_latest_version() {
-    run(7, async |site| {
-        let (client, views) = (site.admin.within(seconds(2)), site.views());
-        views.iter().for_each(|view| site.cluster.set_view_disk_full(view, true));
+    run(7, async |cluster, admin| {
+        let (client, views) = (admin.within(seconds(2)), cluster.names(Role::View));
+        views.iter().for_each(|view| cluster.set_view_disk_full(view, true));
         let is_behind = async || {
-            let _taken_or_not = insert(&client, site.env.random_u64()).await;
-            Ok(site.ensure_readable().await.is_err())
+            let _taken_or_not = insert(&client, cluster.env().random_u64()).await;
+            Ok(ensure_readable(&admin).await.is_err())
         };
         eventually("the views have stopped")
             .within(seconds(60))
@@ -187,59 +192,57 @@ fn the_checks_fail_while_no_view_reaches_the_latest_version() {
         ensure!(client.check_ready(ApiReady::Read(Position::Latest)).await.is_err());
         ensure!(client.check_ready(ApiReady::Write).await.is_err());
 
-        views.iter().for_each(|view| site.cluster.set_view_disk_full(view, false));
+        views.iter().for_each(|view| cluster.set_view_disk_full(view, false));
         inserts_resume(&client).await?;
-        Ok(site.admin.check_ready(ApiReady::Write).await?)
+        Ok(admin.check_ready(ApiReady::Write).await?)
     });
 }
 
 #[test]
 fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings() {
-    run(8, async |site| {
-        let iri = |text: &str| Term::Iri(text.into());
+    run(8, async |_cluster, admin| {
         let (mut long_insert, mut long_delete) = (Builder::new(), Builder::new());
         // The texts differ only at their ends, so their other pieces are equal.
         let long_fact =
             |end| [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 3_000_000) + end)];
         long_insert.insert(long_fact("a"), None)?;
         long_delete.delete(long_fact("a"), None)?;
-        site.admin.write(long_insert.clone()).await?;
-        let (at, id) = site.admin.new_id().await?;
+        admin.write(long_insert.clone()).await?;
+        let (at, id) = admin.new_id().await?;
         let mut small = Builder::new();
         small.insert(fact(0), graph())?;
         let small = small.build(at.epoch, id, at.index, Vec::new());
-        let first = site.admin.transact(small.clone(), true).await?.version;
+        let first = admin.transact(small.clone(), true).await?.version;
 
-        site.admin.set_quota(Some(1000)).await?;
-        fill(&site.admin).await?;
-        ensure!(site.admin.transact(small, true).await?.version == first);
+        admin.set_quota(Some(1000)).await?;
+        fill(&admin).await?;
+        ensure!(admin.transact(small, true).await?.version == first);
 
         let mut settings = Builder::new();
         settings.insert(fact(1), Some(iri(SETTINGS_GRAPH)))?;
-        refusal(site.admin.write(settings).await)?;
+        refusal(admin.write(settings).await)?;
 
-        let mut bulk = site.admin.bulk().await?;
+        let mut bulk = admin.bulk().await?;
         bulk.delete(long_fact("b"), None).await?;
         bulk.delete(long_fact("c"), None).await?;
         bulk.commit().await?;
-        site.admin.write(long_delete).await?;
-        refusal(site.admin.write(long_insert).await).map(drop)
+        admin.write(long_delete).await?;
+        refusal(admin.write(long_insert).await).map(drop)
     });
 }
 
 #[test]
 fn the_uncommitted_parts_of_one_user_leave_room_to_another() {
-    run(9, async |site| {
-        shrink(&site, |_| true).await;
-        let [greedy, other] =
-            ["greedy", "other"].map(|user| site.admin.on_behalf_of(beam_testbed::name(user)));
+    run(9, async |cluster, admin| {
+        shrink(&cluster, |_| true).await;
+        let [greedy, other] = ["greedy", "other"].map(|user| admin.on_behalf_of(name(user)));
         let mut bulk = greedy.bulk().await?;
         let sending = async {
             for number in 0..DISK_BYTES / TEXT_BYTES as u64 {
                 bulk.insert(fact(number), graph()).await?;
                 if number % 5 == 4 {
                     bulk.flush().await?;
-                    site.env.sleep(seconds(2)).await;
+                    cluster.sleep(seconds(2)).await;
                 }
             }
             Ok(())

@@ -3,90 +3,58 @@
 mod full;
 mod uncommitted;
 
-use anyhow::{Context, Result, ensure};
-use beam_client::{Builder, Client, ClientError, Position, Term};
-use beam_testbed::name;
-use beam_tests::{SimCluster, noise, seconds, with_large_stack};
-use beam_wire::env::sim::SimWorld;
-use beam_wire::env::{Env, Sizes};
-use beam_wire::{ClientRole, Code, Name, Role};
+use anyhow::{Result, ensure};
+use beam_client::{Builder, Client, ClientError, Term};
+use beam_tests::layouts::one_datacenter;
+use beam_tests::{ClientExt, PATIENCE, SimCluster, iri, noise, refused_with, seconds, simulate};
+use beam_wire::topology::Topology;
+use beam_wire::{Code, Role};
 
 /// The size of each literal.
 const TEXT_BYTES: usize = 20_000;
 
-/// Three log nodes, one api node, and two replicas of each of two partitions.
-struct Site {
-    cluster: SimCluster,
-    env: Env,
-    admin: Client,
+/// Runs a story on two replicas of each of two partitions, with an admin.
+fn run(seed: u64, story: impl AsyncFnOnce(SimCluster, Client) -> Result<()>) {
+    run_with(seed, one_datacenter, story);
 }
 
-fn run(seed: u64, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) {
-    run_with_memory(seed, None, story);
-}
-
-fn run_with_memory(
+fn run_with(
     seed: u64,
-    memory_mib: Option<u32>,
-    story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static,
+    change: fn(&mut Topology),
+    story: impl AsyncFnOnce(SimCluster, Client) -> Result<()>,
 ) {
-    with_large_stack(move || {
-        SimWorld::run(seed, async |world| {
-            let mut cluster =
-                SimCluster::start(world.with_sizes(Sizes::default()), 0.0, |topology| {
-                    topology.verdicts.slots_log2 = 12;
-                    topology.log.segment_mib = Some(1);
-                    topology.query.memory_mib = memory_mib;
-                    topology
-                        .nodes
-                        .retain(|node| node.has_role(Role::Log) || node.datacenter == name("va"));
-                })
-                .await?;
-            let admin = cluster
-                .client_within(&name("va"), &[name("va")], ClientRole::Admin, seconds(60))
-                .await?;
-            admin.update("INSERT DATA { <urn:kept> <urn:p> 1 }").await?;
-            // The views take up the newest format.
-            cluster.env().sleep(seconds(10)).await;
-            story(Site { env: cluster.env(), cluster, admin }).await
+    simulate(seed, async |world| {
+        let mut cluster = SimCluster::start_with(world, |topology| {
+            topology.log.segment_mib = Some(1);
+            change(topology);
         })
+        .await?;
+        let admin = cluster.admin().await?.within(PATIENCE);
+        admin.update("INSERT DATA { <urn:kept> <urn:p> 1 }").await?;
+        // The views take up the newest format.
+        cluster.sleep(seconds(10)).await;
+        story(cluster, admin).await
     });
 }
 
-impl Site {
-    fn views(&self) -> Vec<Name> {
-        self.cluster.topology.nodes_with(Role::View).map(|view| view.name.clone()).collect()
-    }
+/// What the fullest view has on its disk.
+fn used_bytes(cluster: &SimCluster) -> u64 {
+    let used = |view| cluster.segment_disks(view).iter().map(|disk| disk.used()).sum();
+    cluster.names(Role::View).iter().map(used).max().unwrap_or_default()
+}
 
-    /// What the fullest view has on its disk.
-    fn used_bytes(&self) -> u64 {
-        let used =
-            |view: &Name| self.cluster.segment_disks(view).iter().map(|disk| disk.used()).sum();
-        self.views().iter().map(used).max().unwrap_or_default()
-    }
-
-    async fn ensure_readable(&self) -> Result<()> {
-        let found = self
-            .admin
-            .within(seconds(2))
-            .query_all("ASK { <urn:kept> ?p ?o }", Position::Latest)
-            .await?;
-        ensure!(found.boolean() == Some(true));
-        Ok(())
-    }
+async fn ensure_readable(client: &Client) -> Result<()> {
+    ensure!(client.within(seconds(2)).holds("<urn:kept> ?p ?o").await?);
+    Ok(())
 }
 
 /// A fact with a text that does not compress.
 fn fact(number: u64) -> [Term; 3] {
-    [
-        Term::Iri(format!("urn:s:{number}")),
-        Term::Iri("urn:text".into()),
-        Term::string(noise(number, TEXT_BYTES)),
-    ]
+    [iri(format!("urn:s:{number}")), iri("urn:text"), Term::string(noise(number, TEXT_BYTES))]
 }
 
 fn graph() -> Option<Term> {
-    Some(Term::Iri("urn:graph".into()))
+    Some(iri("urn:graph"))
 }
 
 async fn insert(client: &Client, number: u64) -> Result<(), ClientError> {
@@ -97,7 +65,5 @@ async fn insert(client: &Client, number: u64) -> Result<(), ClientError> {
 
 /// The message of a refusal for want of room.
 fn refusal<T>(outcome: Result<T, ClientError>) -> Result<String> {
-    let error = outcome.err().context("it was not refused")?;
-    ensure!(error.code() == Some(Code::Storage), "{error}");
-    Ok(error.to_string())
+    refused_with(outcome, Code::Storage)
 }

@@ -1,7 +1,8 @@
 //! A border of a million points.
 
 use super::{AS_WKT, add_index, finds, run, statement, wkt, write};
-use beam_client::{Builder, Term};
+use beam_client::Term;
+use beam_tests::{ClientExt, iri};
 use std::f64::consts::TAU;
 
 const POINTS: u32 = 1_000_000;
@@ -21,9 +22,7 @@ fn a_border_of_a_million_points_is_stored_indexed_and_joined() {
     run(1, async |_cluster, client| {
         let datatype = "http://www.opengis.net/ont/geosparql#wktLiteral".into();
         let border = Term::Literal { lexical: circle(), datatype };
-        let mut facts = Builder::new();
-        facts.insert([Term::Iri("x:land".into()), Term::Iri(AS_WKT.into()), border], None)?;
-        client.write(facts).await?;
+        client.insert([iri("x:land"), iri(AS_WKT), border]).await?;
 
         // The last place is within the box of the border.
         for (name, point) in [("centre", "20 40"), ("coast", "29.99999 40"), ("sea", "28 48")] {

@@ -2,18 +2,15 @@
 //! views store the facts.
 
 use super::{
-    AS_WKT, add_index, analysis, answer, connect, is_in_share, run, statement, until_indexed, views,
+    AS_WKT, PATIENCE, add_index, analysis, answer, is_in_share, run, statement, until_indexed,
+    views, window, wkt, write,
 };
-use super::{window, wkt, write};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_client::{Client, Position};
 use beam_server::node::BackupUse;
-use beam_testbed::name;
-use beam_tests::backups::bucket;
-use beam_tests::seconds;
+use beam_tests::{ClientExt, seconds};
 use beam_wire::env::Env;
 use beam_wire::{LogIndex, Role, Version};
 
@@ -53,11 +50,9 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
         }
         add_index(&admin, AS_WKT).await?;
         add_index(&admin, AS_GEOJSON).await?;
-        let (store, source) = (Memory::new(&env), cluster.backup_source(&name("va"))?);
-        let back_up = async || {
-            Box::pin(update(&env, &source, &bucket(&store), &WriterOptions::default())).await
-        };
-        back_up().await?;
+        let (store, source) = (Memory::new(&env), cluster.backup_source("va")?);
+
+        cluster.update_backup(&source, &store).await?;
         let past = write_both("INSERT DATA { :history :begins true }").await?.index;
         let before = answers(&plain).await?;
 
@@ -75,16 +70,16 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
         env.sleep(seconds(10)).await;
         compare_both(&admin, past, [&before, &after], 1).await.context("with one partition")?;
 
-        back_up().await?;
+        cluster.update_backup(&source, &store).await?;
         for (partitions, stage) in [(2, 3), (5, 5)] {
             cluster
                 .lose_everything(|topology| {
                     topology.nodes.retain(|node| !node.has_role(Role::View))
                 })
                 .await?;
-            views(partitions).into_iter().for_each(|view| cluster.add_node(view, 0.0));
+            views(partitions).into_iter().for_each(|view| cluster.add_node(view));
             cluster.start_from(&store, BackupUse::Restore(Goal::Latest)).await?;
-            let admin = connect(&mut cluster).await?;
+            let admin = cluster.admin().await?.within(PATIENCE);
             until_indexed(&admin, AS_WKT).await?;
             until_indexed(&admin, AS_GEOJSON).await?;
             let compared = compare_both(&admin, past, [&before, &after], stage).await;
@@ -114,7 +109,7 @@ async fn compare_both(
     [before, after]: [&[Vec<String>]; 2],
     stage: usize,
 ) -> Result<()> {
-    let latest = client.query_all("ASK {}", Position::Latest).await?.version;
+    let latest = client.latest().await?;
     compare(client, Position::Latest, after, stage).await?;
     compare(client, Position::Exact(Version { index: past, ..latest }), before, stage + 1)
         .await

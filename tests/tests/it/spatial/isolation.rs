@@ -7,6 +7,7 @@ use super::{
 };
 use anyhow::{Result, ensure};
 use beam_client::{Client, GraphSet, Notice, Position, Scope, Statement};
+use beam_tests::seconds;
 use beam_wire::Code;
 use futures::future::try_join_all;
 
@@ -226,7 +227,7 @@ async fn deep_collections_stop_nothing(admin: &Client) -> Result<()> {
         wkt(&format!("{}POINT(3 0){}", "GEOMETRYCOLLECTION(".repeat(50_000), ")".repeat(50_000)));
     write(admin, &format!("INSERT DATA {{ GRAPH :deep {{ :abyss geo:asWKT {nested} }} }}")).await?;
     // Views write and index a file meanwhile.
-    admin.env().sleep(beam_tests::seconds(10)).await;
+    admin.env().sleep(seconds(10)).await;
     let notice = notice_of(admin, &select(&format!("GRAPH :deep {{ {} }}", at(20))), "").await?;
     ensure!(names_one(notice.as_ref(), "deep"), "{notice:?}");
     finds(admin, &select(&at(3)), "p3").await?;

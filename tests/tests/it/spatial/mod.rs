@@ -12,13 +12,12 @@ mod unusable;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Notice, Position, Statement};
-use beam_server::local::checks::until_serving;
-use beam_testbed::{TopologyBuilder, eventually, name};
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_testbed::TopologyBuilder;
+use beam_tests::layouts::one_datacenter;
+use beam_tests::{SimCluster, amount, eventually, seconds, simulate};
 use beam_wire::env::Sizes;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{ClientRole, Role, Term, Version};
+use beam_wire::{Role, Term, Version};
 use std::time::Duration;
 
 const PATIENCE: Duration = seconds(90);
@@ -30,33 +29,25 @@ const PREFIXES: &str =
 const GML: &str = "'<gml:Point><gml:pos>1 1</gml:pos></gml:Point>'^^geo:gmlLiteral";
 
 /// Runs a story on a cluster with tiny sizes, and with an admin.
-fn run(
-    partitions: u32,
-    story: impl AsyncFnOnce(SimCluster, Client) -> Result<()> + Send + 'static,
-) {
-    with_large_stack(move || {
-        SimWorld::run(81, |world| async move {
-            let world = world.with_sizes(Sizes::tiny());
-            let mut cluster =
-                SimCluster::start(world, 0.0, |topology| one_datacenter(topology, partitions))
-                    .await?;
-            let admin = connect(&mut cluster).await?;
-            Box::pin(story(cluster, admin)).await
-        })
+fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, Client) -> Result<()>) {
+    simulate(81, async |world| {
+        let world = world.with_sizes(Sizes::tiny());
+        let mut cluster =
+            SimCluster::start_with(world, |topology| with_views(topology, partitions)).await?;
+        let admin = cluster.admin().await?.within(PATIENCE);
+        story(cluster, admin).await
     });
 }
 
 /// Whether the query with a number runs in a stage. Any `stages` consecutive ones run all queries.
 fn is_in_share(number: usize, stage: usize, stages: usize) -> bool {
-    beam_wire::env::sim::amount(number % stages == stage % stages, true)
+    amount(number % stages == stage % stages, true)
 }
 
 /// A log node, an api node, and one view for each partition.
-fn one_datacenter(topology: &mut Topology, partitions: u32) {
-    topology.nodes.retain(|node| node.datacenter == name("va") && !node.has_role(Role::View));
-    topology.datacenters.truncate(1);
-    topology.links.clear();
-    topology.verdicts.slots_log2 = 15;
+fn with_views(topology: &mut Topology, partitions: u32) {
+    one_datacenter(topology);
+    topology.nodes.retain(|node| !node.has_role(Role::View));
     topology.nodes.extend(views(partitions));
 }
 
@@ -68,13 +59,6 @@ fn views(partitions: u32) -> Vec<Node> {
     };
     let all = (1..=partitions).fold(TopologyBuilder::standard(), add).build().nodes;
     all.into_iter().filter(|node| node.name.as_str().contains("-of-")).collect()
-}
-
-async fn connect(cluster: &mut SimCluster) -> Result<Client> {
-    let client =
-        cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
-    until_serving(&cluster.env(), &[(name("va"), client.clone())].into(), PATIENCE).await?;
-    Ok(client)
 }
 
 fn statement(sparql: &str) -> Statement {

@@ -6,7 +6,7 @@ use super::{
 };
 use anyhow::{Result, ensure};
 use beam_client::{Client, Inference, Position, Statement};
-use beam_testbed::eventually;
+use beam_tests::{ClientExt, eventually, iri};
 use beam_wire::Code;
 
 #[test]
@@ -61,7 +61,7 @@ async fn the_setting_decides(admin: &Client) -> Result<()> {
     for transaction in [&relating, &other] {
         transaction.update("INSERT DATA { <x:it> <x:has> <x:ended> }").await?;
     }
-    let before = admin.query_all("ASK {}", Position::Latest).await?.version;
+    let before = admin.latest().await?;
     admin.set_spatial_relations(true).await?;
     ensure!(relating.commit().await.is_err_and(|error| error.code() == Some(Code::Conflict)));
     other.commit().await?;
@@ -130,8 +130,7 @@ async fn patterns(admin: &Client, stage: usize) -> Result<()> {
         "cow, sheep",
     )
     .await?;
-    let bound =
-        select("?x a :Thing ; geo:sfWithin ?y").bind("y", beam_wire::Term::Iri("x:park".into()));
+    let bound = select("?x a :Thing ; geo:sfWithin ?y").bind("y", iri("x:park"));
     finds(admin, &bound, "bench, well").await
 }
 

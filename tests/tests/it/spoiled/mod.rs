@@ -9,15 +9,14 @@ mod files;
 mod scene;
 
 use anyhow::{Context, Result, ensure};
-use beam_testbed::name;
-use beam_tests::{seconds, seeds, with_large_stack};
+use beam_tests::{seconds, seeds, simulate, try_simulate};
 use beam_wire::env::Env;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Entry;
 use beam_wire::probe::{self, Branch, Bug, Observer};
 use beam_wire::{Epoch, LogIndex};
 use files::{Fault, Files, Harm};
-use scene::{End, Past, Scene, Site, Stopped, Victim};
+use scene::{ClusterOnFiles, End, Past, Scene, Stopped, Victim};
+use std::cell::Cell;
 use std::rc::Rc;
 
 const PASTS: [Past; 3] = [Past::Written, Past::Truncated, Past::Repartitioned];
@@ -27,28 +26,26 @@ const ENDS: [End; 2] = [End::Stopped, End::Killed];
 const PAIRS: usize = 15;
 
 #[test]
-fn the_last_copy_survives_the_loss_of_a_record() {
-    with_large_stack(|| {
-        let trial = Trial::new(1, Scene(Victim::Single, Past::Repartitioned, End::Killed))?;
-        for (fault, file, outcome) in [
-            (Fault::Delete, "view/1/view.txt", Outcome::Refused),
-            (Fault::Delete, "view/holdings.json", Outcome::Served),
-            (Fault::Delete, "log/journal", Outcome::Refused),
-            (Fault::Zero, "log/journal", Outcome::Refused),
-        ] {
-            let found = trial.judge(&[Harm(fault, format!("node-va/{file}").into())])?;
-            ensure!(found == outcome, "{fault:?} {file}: {found:?}");
-        }
-        Ok(())
-    });
+fn the_last_copy_survives_the_loss_of_a_record() -> Result<()> {
+    let trial = Trial::new(1, Scene(Victim::Single, Past::Repartitioned, End::Killed))?;
+    for (fault, file, outcome) in [
+        (Fault::Delete, "view/1/view.txt", Outcome::Refused),
+        (Fault::Delete, "view/holdings.json", Outcome::Served),
+        (Fault::Delete, "log/journal", Outcome::Refused),
+        (Fault::Zero, "log/journal", Outcome::Refused),
+    ] {
+        let found = trial.judge(&[Harm(fault, format!("node-va/{file}").into())])?;
+        ensure!(found == outcome, "{fault:?} {file}: {found:?}");
+    }
+    Ok(())
 }
 
 /// Plants a bug on this thread.
-struct Planted(Bug);
+struct Planted(Cell<Option<Bug>>);
 
 impl Observer for Planted {
     fn is_planted(&self, bug: Bug) -> bool {
-        bug == self.0
+        self.0.get() == Some(bug)
     }
     fn reached(&self, _: Branch) {}
     fn served(&self, _: Epoch, _: LogIndex, _: &[Entry]) {}
@@ -59,53 +56,51 @@ impl Observer for Planted {
 
 #[test]
 #[ignore = ".ci/long large"]
-fn planted_deletions_are_found() {
+fn planted_deletions_are_found() -> Result<()> {
+    let trial = Trial::new(1, Scene(Victim::Single, Past::Repartitioned, End::Killed))?;
+    let planted = Rc::new(Planted(Cell::new(None)));
+    probe::observe(planted.clone());
     for (bug, file) in [
         (Bug::AbsenceTakenForDiscard, "node-va/view/1/view.txt"),
         (Bug::UnlistedViewRemoved, "node-va/view/holdings.json"),
         (Bug::LostJournalTakenForEmpty, "node-va/log/journal"),
     ] {
-        with_large_stack(move || {
-            let trial = Trial::new(1, Scene(Victim::Single, Past::Repartitioned, End::Killed))?;
-            probe::observe(Rc::new(Planted(bug)));
-            let found = trial.judge(&[Harm(Fault::Delete, file.into())]);
-            println!("{bug:?}: {:#}", found.err().with_context(|| format!("{bug:?} survives"))?);
-            Ok(())
-        });
+        planted.0.set(Some(bug));
+        let found = trial.judge(&[Harm(Fault::Delete, file.into())]);
+        println!("{bug:?}: {:#}", found.err().with_context(|| format!("{bug:?} survives"))?);
     }
+    Ok(())
 }
 
 #[test]
-fn a_sample_of_faults_deletes_nothing() {
-    with_large_stack(|| {
-        for seed in seeds(0..3) {
-            let victim = [Victim::Single, Victim::Member, Victim::Spare][seed as usize % 3];
-            let scene = with_chance(seed, |chance| pick(&scenes_of(victim), chance));
-            let trial = Trial::new(seed, scene)?;
-            for harms in trial.draw_cases(&[1, 1, 2]) {
-                trial.judge(&harms)?;
-            }
+fn a_sample_of_faults_deletes_nothing() -> Result<()> {
+    for seed in seeds(0..3) {
+        let victim = [Victim::Single, Victim::Member, Victim::Spare][seed as usize % 3];
+        let scene = with_chance(seed, |chance| pick(&scenes_of(victim), chance));
+        let trial = Trial::new(seed, scene)?;
+        for harms in trial.draw_cases(&[1, 1, 2]) {
+            trial.judge(&harms)?;
         }
-        Ok(())
-    });
+    }
+    Ok(())
 }
 
 #[test]
 #[ignore = ".ci/long large"]
-fn no_fault_of_a_single_node_deletes_anything() {
-    with_large_stack(|| try_all(Victim::Single));
+fn no_fault_of_a_single_node_deletes_anything() -> Result<()> {
+    try_all(Victim::Single)
 }
 
 #[test]
 #[ignore = ".ci/long large"]
-fn no_fault_of_a_member_deletes_anything() {
-    with_large_stack(|| try_all(Victim::Member));
+fn no_fault_of_a_member_deletes_anything() -> Result<()> {
+    try_all(Victim::Member)
 }
 
 #[test]
 #[ignore = ".ci/long large"]
-fn no_fault_of_a_spare_deletes_anything() {
-    with_large_stack(|| try_all(Victim::Spare));
+fn no_fault_of_a_spare_deletes_anything() -> Result<()> {
+    try_all(Victim::Spare)
 }
 
 fn scenes_of(victim: Victim) -> Vec<Scene> {
@@ -149,11 +144,11 @@ struct Trial {
 impl Trial {
     fn new(seed: u64, scene: Scene) -> Result<Trial> {
         let prepare = || {
-            let intact = SimWorld::run(seed, |world| scene.play(world))?;
-            let usual = SimWorld::run(intact.next_seed, async |world| {
-                let mut site = Site::prepare(world, scene, &intact).await?;
-                start_alone(&mut site, scene).await?;
-                site.as_if_killed()
+            let intact = try_simulate(seed, async |world| scene.play(world).await)?;
+            let usual = try_simulate(intact.next_seed, async |world| {
+                let mut story = ClusterOnFiles::prepare(world, scene, &intact).await?;
+                start_alone(&mut story, scene).await?;
+                story.as_if_killed()
             })?;
             anyhow::Ok(Trial { seed, scene, intact, usual: usual.files })
         };
@@ -207,32 +202,30 @@ impl Trial {
         check: impl Fn(&Files) -> Result<()>,
     ) -> Result<Option<Stopped>> {
         let scene = self.scene;
-        SimWorld::run(stopped.next_seed, async |world| {
-            let mut site = Site::prepare(world, scene, stopped).await?;
-            if let Err(why) = start_alone(&mut site, scene).await {
+        try_simulate(stopped.next_seed, async |world| {
+            let mut story = ClusterOnFiles::prepare(world, scene, stopped).await?;
+            if let Err(why) = start_alone(&mut story, scene).await {
                 println!("it does not start: {why:#}");
-                return site.as_if_killed().map(Some);
+                return story.as_if_killed().map(Some);
             }
-            check(&site.as_if_killed()?.files)?;
+            check(&story.as_if_killed()?.files)?;
 
-            for peer in scene.peers() {
-                site.cluster.start_node(&name(peer)).await?;
-            }
-            let Err(why) = site.check_served().await else { return Ok(None) };
+            story.cluster.start_nodes(scene.peers()).await?;
+            let Err(why) = story.check_served().await else { return Ok(None) };
             println!("it does not serve: {why:#}");
-            site.stop().await.map(Some)
+            story.stop().await.map(Some)
         })
     }
 }
 
-async fn start_alone(site: &mut Site, scene: Scene) -> Result<()> {
-    site.cluster.start_node(&name(scene.victim())).await?;
-    site.cluster.env().sleep(seconds(3)).await;
+async fn start_alone(story: &mut ClusterOnFiles, scene: Scene) -> Result<()> {
+    story.cluster.start_node(scene.victim()).await?;
+    story.cluster.sleep(seconds(3)).await;
     Ok(())
 }
 
 fn with_chance<T>(seed: u64, draw: impl FnOnce(&Env) -> T) -> T {
-    SimWorld::run(seed, async |world| draw(&world.env("chance")))
+    simulate(seed, async |world| Ok(draw(&world.env("chance"))))
 }
 
 fn pick<T: Clone>(all: &[T], chance: &Env) -> T {

@@ -1,19 +1,19 @@
 //! The clusters whose files are spoiled, and their past.
 
 use super::files::Files;
-use crate::repartition::{carry_out, operator};
 use anyhow::{Context, Result};
-use beam_client::{Client, Position};
+use beam_client::Client;
 use beam_control::repartition::Layout;
 use beam_disk::Directory;
 use beam_disk::sim::Loss;
 use beam_server::node::NodeOptions;
 use beam_store::StoreOptions;
-use beam_testbed::{TopologyBuilder, eventually, name};
-use beam_tests::{SimCluster, ms, noise, seconds};
+use beam_testbed::TopologyBuilder;
+use beam_tests::layouts::empty_topology;
+use beam_tests::{ClientExt, PATIENCE, SimCluster, eventually, ms, name, noise, seconds};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Name, Role};
+use beam_wire::{ClientRole, Role};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,7 +21,6 @@ use std::time::Duration;
 
 /// The number of facts that a scene has acknowledged.
 const FACTS: usize = 50;
-const PATIENCE: Duration = seconds(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Victim {
@@ -62,7 +61,7 @@ pub struct Stopped {
 }
 
 /// A cluster with real files.
-pub struct Site {
+pub struct ClusterOnFiles {
     pub cluster: SimCluster,
     scene: Scene,
     began: Duration,
@@ -90,16 +89,15 @@ impl Scene {
                 .node("view-or", "or", &[Role::View, Role::Api])
                 .with(|topology| topology.witnesses = [name("ie")].into())
         };
-        let three = TopologyBuilder::new(&["va", "or", "ie"]);
+        let three = empty_topology(&["va", "or", "ie"]);
         let builder = match self.0 {
-            Victim::Single => TopologyBuilder::new(&["va"]).node("node-va", "va", &Role::ALL),
+            Victim::Single => empty_topology(&["va"]).node("node-va", "va", &Role::ALL),
             Victim::Member => with_peers(three.node("node-va", "va", &Role::ALL)),
             Victim::Spare => with_peers(three.node("node-va", "va", &[Role::Log, Role::Api]))
                 .node("view-va", "va", &[Role::View])
                 .spare("spare-va", "va"),
         };
         let mut topology = builder.build();
-        topology.verdicts.slots_log2 = 12;
         topology.view.checkpoint = Some(8);
         topology.view.spare_after = Some(seconds(10));
         topology
@@ -108,26 +106,24 @@ impl Scene {
     /// Lives through the scene.
     pub async fn play(self, world: SimWorld) -> Result<Stopped> {
         let Scene(victim, past, end) = self;
-        let mut site = Site::prepare(world, self, &Stopped::default()).await?;
-        let (env, nodes) = (site.cluster.env(), site.cluster.topology.nodes.clone());
-        for node in &nodes {
-            site.cluster.start_node(&node.name).await?;
-        }
-        site.until_ready(self.victim()).await?;
-        let client = site.client(PATIENCE).await?;
+        let mut story = ClusterOnFiles::prepare(world, self, &Stopped::default()).await?;
+        let env = story.cluster.env();
+        story.cluster.start_all().await?;
+        story.until_ready(self.victim()).await?;
+        let client = story.cluster.client_in("va", ClientRole::Admin).await?.within(PATIENCE);
         client.update("INSERT DATA { <urn:gone> <urn:says> 'urn:gone' }").await?;
         insert(&client, 0..30).await?;
 
         if past >= Past::Truncated {
-            site.cluster.truncate_log(&client, 16, PATIENCE).await?;
+            story.cluster.truncate_log(&client, 16).await?;
         }
         if victim == Victim::Spare {
-            site.cluster.kill_node(&name("view-va"), Loss::Nothing).await;
+            story.cluster.kill_node("view-va", Loss::Nothing).await;
             env.sleep(seconds(20)).await;
         }
         if past == Past::Repartitioned {
             let wanted = Layout { partitions: "2".parse()?, replicas: 1 };
-            carry_out(&operator(&mut site.cluster).await?, wanted).await?;
+            story.cluster.operator().await?.repartition(wanted).await?;
         }
 
         client.update("DELETE DATA { <urn:gone> <urn:says> 'urn:gone' }").await?;
@@ -135,22 +131,26 @@ impl Scene {
         env.sleep(seconds(5)).await;
         insert(&client, FACTS - 3..FACTS).await?;
         match end {
-            End::Stopped => site.stop().await,
-            End::Killed => site.as_if_killed(),
+            End::Stopped => story.stop().await,
+            End::Killed => story.as_if_killed(),
         }
     }
 }
 
-impl Site {
+impl ClusterOnFiles {
     /// Gives a cluster its files, and starts no node.
-    pub async fn prepare(world: SimWorld, scene: Scene, stopped: &Stopped) -> Result<Site> {
-        let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = scene.topology())?;
+    pub async fn prepare(
+        world: SimWorld,
+        scene: Scene,
+        stopped: &Stopped,
+    ) -> Result<ClusterOnFiles> {
+        let mut cluster = SimCluster::of(world, scene.topology())?;
         cluster.adjust = with_real_files;
         let env = cluster.env();
-        let site = Site { cluster, scene, began: env.unix_time() };
-        stopped.files.write(&site.root())?;
+        let story = ClusterOnFiles { cluster, scene, began: env.unix_time() };
+        stopped.files.write(&story.root())?;
         env.sleep(stopped.time + seconds(1)).await;
-        Ok(site)
+        Ok(story)
     }
 
     /// Returns what the death of all processes would leave now.
@@ -166,19 +166,17 @@ impl Site {
     /// # Errors
     /// If it does not. The function panics on a wrong answer.
     pub async fn check_served(&mut self) -> Result<()> {
-        let client = self.client(seconds(20)).await?;
+        let client = self.cluster.client_in("va", ClientRole::Admin).await?.within(seconds(20));
         read_and_write(&client, "first").await.context("with all nodes")?;
         if self.scene.0 == Victim::Single {
             return Ok(());
         }
 
         // The query may have found damage.
-        self.cluster.env().sleep(ms(500)).await;
+        self.cluster.sleep(ms(500)).await;
         self.until_ready(self.scene.victim()).await?;
-        self.cluster.env().sleep(seconds(2)).await;
-        for node in ["log-ie", "view-or"] {
-            self.cluster.kill_node(&name(node), Loss::Nothing).await;
-        }
+        self.cluster.sleep(seconds(2)).await;
+        self.cluster.kill_nodes(&["log-ie", "view-or"], Loss::Nothing).await;
         read_and_write(&client, "second").await.context("without two peers")
     }
 
@@ -196,13 +194,8 @@ impl Site {
         ready.sees(async || Ok(readiness()), Result::is_ok).await.map(drop)
     }
 
-    async fn client(&mut self, limit: Duration) -> Result<Client> {
-        let home: [Name; 1] = [name("va")];
-        self.cluster.client_within(&home[0], &home, ClientRole::Admin, limit).await
-    }
-
     fn root(&self) -> PathBuf {
-        let mut directory = self.cluster.view_directory(&name(self.scene.victim()));
+        let mut directory = self.cluster.view_directory(self.scene.victim());
         directory.pop();
         directory
     }
@@ -233,10 +226,10 @@ async fn insert(client: &Client, numbers: Range<usize>) -> Result<()> {
 /// Reads the facts of the scene, writes another one, and reads that. Panics on a wrong answer.
 async fn read_and_write(client: &Client, label: &str) -> Result<()> {
     let old = "SELECT ?text { ?s <urn:says> ?text FILTER(STRSTARTS(?text, STR(?s))) }";
-    assert_eq!(client.query_all(old, Position::Latest).await?.rows.len(), FACTS);
+    assert_eq!(client.rows(old).await?.len(), FACTS);
 
     client.update(&format!("INSERT DATA {{ <urn:{label}> <urn:is> 'new' }}")).await?;
     let new = format!("SELECT ?text {{ <urn:{label}> <urn:is> ?text }}");
-    assert_eq!(client.query_all(&new, Position::Latest).await?.rows.len(), 1);
+    assert_eq!(client.rows(&new).await?.len(), 1);
     Ok(())
 }

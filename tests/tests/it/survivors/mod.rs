@@ -6,22 +6,16 @@ mod recoveries;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
-use beam_control::verify::verify;
-use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_disk::sim::Loss;
 use beam_log::recovery::plan::{NoRecovery, Plan};
-use beam_remote::log::RemoteLog;
-use beam_remote::view::RemoteViews;
-use beam_testbed::{eventually, name};
+use beam_tests::layouts::logs_and;
 use beam_tests::recover::{apply_plan, plan_recovery};
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_tests::{ClientExt, Operator, PATIENCE, SimCluster, eventually, name, seconds, simulate};
 use beam_wire::ClientRole;
 use beam_wire::env::Env;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::ViewState;
 use beam_wire::topology::Topology;
-use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Small, so that a short log has a checkpoint.
 const CHECKPOINT: u64 = 10;
 
@@ -29,49 +23,32 @@ const LOGS: [&str; 3] = ["log-va", "log-or", "log-ie"];
 const VIEWS: [&str; 5] = ["view-va-1a", "view-va-1b", "view-va-2a", "view-or-1a", "view-or-2a"];
 
 /// A cluster with two partitions, views in two datacenters, and one writer.
-struct Story {
+struct Survivors {
     cluster: SimCluster,
     env: Env,
     client: Client,
-    log: RemoteLog,
-    views: RemoteViews,
+    operator: Operator,
     /// The version of each write.
     written: Vec<Version>,
 }
 
-fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 'static) {
+fn story(seed: u64, test: impl AsyncFnOnce(&mut Survivors) -> Result<()>) {
     let small = |topology: &mut Topology| {
-        topology.verdicts.slots_log2 = 12;
         topology.view.checkpoint = Some(CHECKPOINT);
-        let kept = [&LOGS[..], &VIEWS, &["api-va", "api-or"]].concat();
-        topology.nodes.retain(|node| kept.contains(&node.name.as_str()));
+        logs_and(topology, &[&VIEWS[..], &["api-va", "api-or"]].concat());
     };
-    with_large_stack(move || {
-        SimWorld::run(seed, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, small).await?;
-            let (env, home) = (cluster.env(), name("va"));
-            let client = cluster
-                .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, seconds(15))
-                .await?;
-            let (peers, directory, log) = cluster.nodes(&home)?;
-            let views = RemoteViews::start(&env, peers, directory, home);
-            let mut story = Story { cluster, env, client, log, views, written: Vec::new() };
-            story.until_state(&VIEWS, ViewState::Serving).await?;
-            test(&mut story).await
-        })
+    simulate(seed, async |world| {
+        let mut cluster = SimCluster::start_with(world, small).await?;
+        let client = cluster.client_in("va", ClientRole::Writer).await?.within(seconds(15));
+        let operator = cluster.operator_in("va")?;
+        let mut story =
+            Survivors { env: cluster.env(), cluster, client, operator, written: Vec::new() };
+        story.until_state(&VIEWS, ViewState::Serving).await?;
+        test(&mut story).await
     });
 }
 
-/// Sets a counter, and adds a fact whose text is in the dictionary.
-fn update(number: usize) -> String {
-    format!(
-        "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} . \
-         <urn:thing:{number}> <urn:says> \"a text that is too long to lie in an id, number \
-         {number}\" }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
-    )
-}
-
-impl Story {
+impl Survivors {
     async fn write(&mut self, count: usize) -> Result<Version> {
         let client = self.client.clone();
         self.write_with(&client, count).await
@@ -80,13 +57,7 @@ impl Story {
     async fn write_with(&mut self, client: &Client, count: usize) -> Result<Version> {
         for _ in 0..count {
             let number = self.written.len();
-            self.written.push(
-                client
-                    .update(&update(number))
-                    .await
-                    .with_context(|| format!("write {number}"))?
-                    .version,
-            );
+            self.written.push(client.write_numbered(number..number + 1).await?);
         }
         self.written.last().copied().context("nothing was written")
     }
@@ -94,7 +65,7 @@ impl Story {
     /// Writes, and truncates the log, as in any cluster that has run for a while.
     async fn write_and_truncate(&mut self) -> Result<()> {
         self.write(24).await?;
-        self.cluster.truncate_log(&self.client, CHECKPOINT, PATIENCE).await?;
+        self.cluster.truncate_log(&self.client, CHECKPOINT).await?;
         self.env.sleep(seconds(2)).await;
         Ok(())
     }
@@ -123,15 +94,14 @@ impl Story {
         self.write(2).await?;
         self.has(self.written.len(), Position::Latest).await?;
         self.env.sleep(seconds(3)).await;
-        let report = verify(&self.env, &self.views, true, self.env.now() + PATIENCE).await;
-        ensure!(report.findings.is_empty() && report.compared.len() == views.len(), "{report:?}");
+        let report = self.operator.ensure_views_agree(views.len()).await?;
         ensure!(
             report.unverified.len() <= 3,
             "a partition with one replica is reported once for each space: {report:?}"
         );
         for view in views {
             ensure!(
-                !self.cluster.view_directory(&name(view)).join("aside").exists(),
+                !self.cluster.view_directory(view).join("aside").exists(),
                 "{view} still has its old files"
             );
         }
@@ -142,9 +112,14 @@ impl Story {
     /// Waits until views are in a state, and those that serve in the epoch of the log.
     async fn until_state(&self, views: &[&str], state: ViewState) -> Result<()> {
         let look = async || {
-            let epoch =
-                self.log.tail(false, self.env.now() + seconds(1)).await.ok().map(|tail| tail.epoch);
-            Ok((epoch, self.views.all()))
+            let epoch = self
+                .operator
+                .log
+                .tail(false, self.env.now() + seconds(1))
+                .await
+                .ok()
+                .map(|tail| tail.epoch);
+            Ok((epoch, self.operator.views().all()))
         };
         let reached =
             eventually(format!("{views:?} are {state:?}")).within(2 * PATIENCE).every_ms(200);
@@ -161,29 +136,10 @@ impl Story {
         seen.await.map(drop)
     }
 
-    async fn kill(&mut self, nodes: &[&str]) {
-        for node in nodes {
-            self.cluster.kill_node(&name(node), Loss::Unsynced).await;
-        }
-    }
-
-    async fn start(&mut self, nodes: &[&str]) -> Result<()> {
-        for node in nodes {
-            self.cluster.start_node(&name(node)).await?;
-        }
-        Ok(())
-    }
-
-    fn wipe_logs(&mut self) {
-        for node in LOGS {
-            self.cluster.set_disk(&name(node), SimDisk::new(&self.env, SimDiskOptions::default()));
-        }
-    }
-
     /// Loses datacenters `or` and `ie`, and waits until no survivor has heard of a leader recently.
     async fn lose_majority(&mut self) {
         for datacenter in ["or", "ie"] {
-            self.cluster.lose_datacenter(&name(datacenter), Loss::Unsynced).await;
+            self.cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
         }
         self.env.sleep(seconds(12)).await;
     }
@@ -197,7 +153,7 @@ impl Story {
     }
 
     async fn voters(&self) -> Result<usize> {
-        let info = self.log.info(&name("log-va"), self.env.now() + PATIENCE).await?;
+        let info = self.operator.log.info(&name("log-va"), self.env.now() + PATIENCE).await?;
         Ok(info.members.iter().filter(|member| member.voter).count())
     }
 }

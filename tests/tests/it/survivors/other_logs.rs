@@ -1,24 +1,24 @@
 //! The log nodes start with empty disks, or with earlier copies of theirs.
 
-use super::{LOGS, PATIENCE, Story, VIEWS, name, seconds, story, update};
+use super::{LOGS, Survivors, VIEWS, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::directory::write::{BackupError, back_up};
 use beam_client::{Builder, ClientError, Position};
-use beam_control::verify::verify;
-use beam_disk::sim::SimDisk;
+use beam_disk::sim::Loss;
 use beam_log::recovery::plan::{NoRecovery, Source, Warning};
 use beam_store::Store;
+use beam_tests::{ClientExt, PATIENCE, iri, name, numbered_update, seconds};
 use beam_wire::command::{Command, FORMAT};
 use beam_wire::message::log::{Place, Standing};
 use beam_wire::message::view::ViewState;
-use beam_wire::{Epoch, LogIndex, Term, TransactionId};
+use beam_wire::{Epoch, LogIndex, TransactionId};
 
-impl Story {
+impl Survivors {
     async fn refuses_writes(&self) -> Result<()> {
-        ensure!(self.client.update(&update(999)).await.is_err(), "an update was acknowledged");
-        let mut facts = Builder::new();
-        facts.insert(["urn:a", "urn:b", "urn:c"].map(|iri| Term::Iri(iri.into())), None)?;
-        ensure!(self.client.write(facts).await.is_err(), "a blind write was acknowledged");
+        let client = self.client.within(seconds(5));
+        ensure!(client.update(&numbered_update(999)).await.is_err(), "an update was acknowledged");
+        let blind = client.insert(["urn:a", "urn:b", "urn:c"].map(iri)).await;
+        ensure!(blind.is_err(), "a blind write was acknowledged");
         Ok(())
     }
 
@@ -29,7 +29,10 @@ impl Story {
             let id = TransactionId::new(LogIndex(1), number.into());
             Command::Transact(Builder::new().build(Epoch(1), id, LogIndex(1), vec![])).encode()
         };
-        self.log.append((0..count).map(empty).collect(), self.env.now() + PATIENCE).await?;
+        self.operator
+            .log
+            .append((0..count).map(empty).collect(), self.env.now() + PATIENCE)
+            .await?;
         Ok(())
     }
 
@@ -37,7 +40,7 @@ impl Story {
     fn set_views_aside(&self) -> Result<()> {
         for view in VIEWS {
             Store::set_aside(
-                &self.cluster.view_directory(&name(view)),
+                &self.cluster.view_directory(view),
                 &*self.cluster.store_options().disks,
             )?;
         }
@@ -63,18 +66,18 @@ fn no_new_log_begins_while_views_have_data() {
     story(11, async |story| {
         story.write(5).await?;
         story.env.sleep(seconds(3)).await;
-        story.kill(&[&LOGS[..], &VIEWS].concat()).await;
-        story.start(&VIEWS).await?;
+        story.cluster.kill_nodes(&[&LOGS[..], &VIEWS].concat(), Loss::Unsynced).await;
+        story.cluster.start_nodes(&VIEWS).await?;
         let refused = story.plan().await?;
         ensure!(
             refused == Err(NoRecovery::NoReply { whole: story.written.last().copied() }),
             "{refused:?}"
         );
-        story.wipe_logs();
-        story.start(&LOGS).await?;
+        story.cluster.wipe_logs(&LOGS);
+        story.cluster.start_nodes(&LOGS).await?;
         story.refuses_writes().await?;
         for node in LOGS {
-            let status = story.log.status(&name(node), story.env.now() + PATIENCE).await?;
+            let status = story.operator.log.status(&name(node), story.env.now() + PATIENCE).await?;
             ensure!(status.info.epoch.is_none(), "{status:?}");
             let says =
                 |text: &str| status.warnings.iter().any(|warning| warning.message.contains(text));
@@ -90,14 +93,14 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
         story(12, async move |story| {
             story.write(5).await?;
             story.env.sleep(seconds(3)).await;
-            story.kill(&[&LOGS[..], &VIEWS].concat()).await;
-            story.wipe_logs();
-            story.start(&LOGS).await?;
+            story.cluster.kill_nodes(&[&LOGS[..], &VIEWS].concat(), Loss::Unsynced).await;
+            story.cluster.wipe_logs(&LOGS);
+            story.cluster.start_nodes(&LOGS).await?;
             story.env.sleep(seconds(10)).await;
             if log_is_longer {
                 story.outgrow().await?;
             }
-            story.start(&VIEWS).await?;
+            story.cluster.start_nodes(&VIEWS).await?;
             story.until_state(&VIEWS, ViewState::Damaged).await?;
             story.refuses_writes().await?;
             let read = story
@@ -107,7 +110,7 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
                 .err()
                 .context("an answer")?;
             ensure!(read.to_string().contains("their data is not of the log"), "{read}");
-            let report = verify(&story.env, &story.views, false, story.env.now() + PATIENCE).await;
+            let report = story.operator.verify(false).await;
             ensure!(
                 report.findings.is_empty() && report.missing.len() == VIEWS.len(),
                 "no view is damaged: {report:?}"
@@ -129,10 +132,10 @@ fn views_keep_their_old_files_if_the_log_is_lost_and_offer_them_to_a_recovery() 
     story(12, async |story| {
         story.write(5).await?;
         story.env.sleep(seconds(3)).await;
-        story.kill(&[&LOGS[..], &VIEWS].concat()).await;
+        story.cluster.kill_nodes(&[&LOGS[..], &VIEWS].concat(), Loss::Unsynced).await;
         story.set_views_aside()?;
-        story.wipe_logs();
-        story.start(&[&LOGS[..], &VIEWS].concat()).await?;
+        story.cluster.wipe_logs(&LOGS);
+        story.cluster.start_nodes(&[&LOGS[..], &VIEWS].concat()).await?;
         story.until_state(&VIEWS, ViewState::Damaged).await?;
         story.refuses_writes().await?;
         story.recover_from_views().await.map(drop)
@@ -144,9 +147,9 @@ fn views_keep_their_old_files_if_the_log_is_lost_and_offer_them_to_a_recovery() 
 fn views_continue_from_their_old_files_if_the_log_has_all_their_entries_again() {
     story(12, async |story| {
         story.write_and_truncate().await?;
-        story.kill(&VIEWS).await;
+        story.cluster.kill_nodes(&VIEWS, Loss::Unsynced).await;
         story.set_views_aside()?;
-        story.start(&VIEWS).await?;
+        story.cluster.start_nodes(&VIEWS).await?;
         story.env.sleep(seconds(45)).await;
         story.works(&VIEWS).await
     });
@@ -160,8 +163,11 @@ fn a_view_of_an_older_release_is_not_of_a_log_that_began_with_a_newer_format() {
         story.env.sleep(seconds(1)).await;
         let places =
             [FORMAT - 1, FORMAT].map(|format| Place { format: Some(format), ..Place::of(version) });
-        let proof =
-            story.log.prove(&name("log-va"), places.into(), story.env.now() + PATIENCE).await?;
+        let proof = story
+            .operator
+            .log
+            .prove(&name("log-va"), places.into(), story.env.now() + PATIENCE)
+            .await?;
         ensure!(proof.standings == [Standing::Foreign, Standing::Holds], "{proof:?}");
         Ok(())
     });
@@ -173,25 +179,24 @@ fn a_log_whose_disks_were_all_put_back_is_refused() {
     for log_is_longer in [false, true] {
         story(13, async move |story| {
             story.write(2).await?;
-            story.kill(&LOGS).await;
-            let copy = |node| story.cluster.disk(&name(node)).map(|disk| disk.boot().copy());
-            let copies: Vec<SimDisk> = LOGS.into_iter().filter_map(copy).collect();
-            story.start(&LOGS).await?;
+            story.cluster.kill_nodes(&LOGS, Loss::Unsynced).await;
+            let copies = LOGS.map(|node| story.cluster.log_disk(node).boot().copy());
+            story.cluster.start_nodes(&LOGS).await?;
             story.env.sleep(seconds(10)).await;
             story.write(8).await?;
             story.env.sleep(seconds(3)).await;
-            story.kill(&LOGS).await;
+            story.cluster.kill_nodes(&LOGS, Loss::Unsynced).await;
             if log_is_longer {
-                story.kill(&VIEWS).await;
+                story.cluster.kill_nodes(&VIEWS, Loss::Unsynced).await;
             }
             LOGS.into_iter()
                 .zip(copies)
-                .for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
-            story.start(&LOGS).await?;
+                .for_each(|(node, copy)| story.cluster.set_disk(node, copy));
+            story.cluster.start_nodes(&LOGS).await?;
             story.env.sleep(seconds(10)).await;
             if log_is_longer {
                 story.outgrow().await?;
-                story.start(&VIEWS).await?;
+                story.cluster.start_nodes(&VIEWS).await?;
             }
             story.until_state(&VIEWS, ViewState::Damaged).await?;
             story.recover_from_views().await.map(drop)
@@ -208,16 +213,16 @@ fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
         watch.next().await?;
         session.query_all("ASK {}").await?;
         let (backup, cluster) = (tempfile::tempdir()?, story.cluster.topology.cluster.clone());
-        let (env, log) = (story.env.clone(), story.log.clone());
+        let (env, log) = (story.env.clone(), story.operator.log.clone());
         let extend =
             async || back_up(&env, &log, &cluster, backup.path(), None, PATIENCE, |_| {}).await;
         extend().await?;
 
         let all = [&LOGS[..], &VIEWS].concat();
-        story.kill(&all).await;
-        story.wipe_logs();
-        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(&name(view)))?;
-        story.start(&all).await?;
+        story.cluster.kill_nodes(&all, Loss::Unsynced).await;
+        story.cluster.wipe_logs(&LOGS);
+        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(view))?;
+        story.cluster.start_nodes(&all).await?;
         story.written.clear();
         story.env.sleep(seconds(10)).await;
         story.write(10).await?;
@@ -225,7 +230,10 @@ fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
 
         let read = session.query_all("ASK {}").await;
         ensure!(matches!(read, Err(ClientError::EpochChanged { .. })), "{read:?}");
-        ensure!(matches!(session.update(&update(0)).await, Err(ClientError::EpochChanged { .. })));
+        ensure!(matches!(
+            session.update(&numbered_update(0)).await,
+            Err(ClientError::EpochChanged { .. })
+        ));
         session.forget();
         session.query_all("ASK {}").await?;
         let changed = watch.next().await;
@@ -243,14 +251,13 @@ fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
 fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_back() {
     story(20, async |story| {
         story.write(2).await?;
-        story.kill(&LOGS).await;
-        let copy = |node| story.cluster.disk(&name(node)).map(|disk| disk.boot().copy());
-        let copies: Vec<SimDisk> = LOGS.into_iter().filter_map(copy).collect();
-        story.start(&LOGS).await?;
+        story.cluster.kill_nodes(&LOGS, Loss::Unsynced).await;
+        let copies = LOGS.map(|node| story.cluster.log_disk(node).boot().copy());
+        story.cluster.start_nodes(&LOGS).await?;
         story.env.sleep(seconds(10)).await;
         let mut watch = story.client.watch(story.written[1]);
         let (writer, reader) = (story.client.session(), story.client.session());
-        writer.update(&update(2)).await?;
+        writer.update(&numbered_update(2)).await?;
         watch.next().await?;
         story.env.sleep(seconds(1)).await;
         reader.query_all("ASK {}").await?;
@@ -259,12 +266,10 @@ fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_
         let watched = watch.place();
 
         let all = [&LOGS[..], &VIEWS].concat();
-        story.kill(&all).await;
-        LOGS.into_iter()
-            .zip(copies)
-            .for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
-        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(&name(view)))?;
-        story.start(&all).await?;
+        story.cluster.kill_nodes(&all, Loss::Unsynced).await;
+        LOGS.into_iter().zip(copies).for_each(|(node, copy)| story.cluster.set_disk(node, copy));
+        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(view))?;
+        story.cluster.start_nodes(&all).await?;
         story.env.sleep(seconds(10)).await;
         for more in [0, 10] {
             story.write(more).await?;
@@ -276,7 +281,10 @@ fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_
                 );
             }
         }
-        ensure!(matches!(writer.update(&update(0)).await, Err(ClientError::EpochChanged { .. })));
+        ensure!(matches!(
+            writer.update(&numbered_update(0)).await,
+            Err(ClientError::EpochChanged { .. })
+        ));
         let changed = story.client.resume_watch(watched).next().await;
         ensure!(matches!(changed, Err(ClientError::EpochChanged { .. })), "{changed:?}");
         Ok(())
@@ -287,9 +295,9 @@ fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_
 fn a_session_reads_without_delay_while_the_log_is_down() {
     story(21, async |story| {
         let session = story.client.session();
-        session.update(&update(0)).await?;
+        session.update(&numbered_update(0)).await?;
         story.env.sleep(seconds(1)).await;
-        story.kill(&LOGS).await;
+        story.cluster.kill_nodes(&LOGS, Loss::Unsynced).await;
         session.query_all("ASK {}").await?;
         let began = story.env.now();
         session.query_all("ASK {}").await?;

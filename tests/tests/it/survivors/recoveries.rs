@@ -1,13 +1,15 @@
 //! Two of three datacenters are lost, and the log node and the views of the third have got
 //! differently far.
 
-use super::{CHECKPOINT, PATIENCE, VIEWS, name, seconds, story, update};
+use super::{CHECKPOINT, VIEWS, story};
 use anyhow::{Context, ensure};
-use beam_client::{Builder, ClientError, Position};
+use beam_client::{ClientError, Position};
+use beam_disk::sim::Loss;
 use beam_log::recovery::plan::{NoRecovery, Source, Warning};
+use beam_tests::{ClientExt, PATIENCE, inserting, iri, name, numbered_update, seconds};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::ViewState;
-use beam_wire::{ClientRole, Code, Term, Version};
+use beam_wire::{ClientRole, Code, Version};
 
 const VA: [&str; 3] = ["view-va-1a", "view-va-1b", "view-va-2a"];
 
@@ -15,14 +17,14 @@ const VA: [&str; 3] = ["view-va-1a", "view-va-1b", "view-va-2a"];
 fn views_that_are_ahead_of_a_truncated_log_are_continued() {
     story(1, async |story| {
         story.write_and_truncate().await?;
-        story.kill(&["log-va"]).await;
+        story.cluster.kill_node("log-va", Loss::Unsynced).await;
         let (session, (_, id)) = (story.client.session(), story.client.new_id().await?);
-        let last = story.client.update_as(id, &update(story.written.len())).await?.version;
+        let last = story.client.update_as(id, &numbered_update(story.written.len())).await?.version;
         story.written.push(last);
         session.query_all("ASK {}").await?;
         story.env.sleep(seconds(3)).await;
         story.lose_majority().await;
-        story.start(&["log-va"]).await?;
+        story.cluster.start_node("log-va").await?;
 
         let plan = story.plan().await??;
         ensure!(
@@ -36,11 +38,14 @@ fn views_that_are_ahead_of_a_truncated_log_are_continued() {
 
         // No view knows any more that this id was committed, so it must not be committed again, nor
         // be acknowledged in vain.
-        let again =
-            story.client.update_as(id, &update(0)).await.err().context("the update ran twice")?;
+        let again = story
+            .client
+            .update_as(id, &numbered_update(0))
+            .await
+            .err()
+            .context("the update ran twice")?;
         ensure!(again.code() == Some(Code::OutcomeUnknown), "{again}");
-        let mut facts = Builder::new();
-        facts.insert(["urn:a", "urn:says", "urn:b"].map(|iri| Term::Iri(iri.into())), None)?;
+        let facts = inserting(["urn:a", "urn:says", "urn:b"].map(iri));
         let blind =
             story.client.transact(facts.build(plan.epoch, id, last.index, vec![]), false).await;
         ensure!(
@@ -49,11 +54,11 @@ fn views_that_are_ahead_of_a_truncated_log_are_continued() {
         );
 
         // One view restarts, one is copied, and the lost datacenters return with their disks.
-        story.kill(&["view-va-1a", "view-va-1b"]).await;
-        story.cluster.wipe_view(&name("view-va-1b"))?;
-        story.start(&["view-va-1a", "view-va-1b"]).await?;
+        story.cluster.kill_nodes(&["view-va-1a", "view-va-1b"], Loss::Unsynced).await;
+        story.cluster.wipe_view("view-va-1b")?;
+        story.cluster.start_nodes(&["view-va-1a", "view-va-1b"]).await?;
         for datacenter in ["or", "ie"] {
-            story.cluster.return_datacenter(&name(datacenter)).await?;
+            story.cluster.return_datacenter(datacenter).await?;
         }
         story.env.sleep(seconds(5)).await;
         let rest = story.plan().await??;
@@ -61,7 +66,7 @@ fn views_that_are_ahead_of_a_truncated_log_are_continued() {
         story.apply(&rest).await?;
         ensure!(story.voters().await? == 3);
         story.works(&VIEWS).await?;
-        story.kill(&["log-va"]).await;
+        story.cluster.kill_node("log-va", Loss::Unsynced).await;
         story.write(1).await.context("the new voters go on alone")?;
         Ok(())
     });
@@ -75,16 +80,16 @@ fn views_of_one_partition_go_back_to_the_newest_whole_version() {
         story(2, async move |story| {
             story.write_and_truncate().await?;
             if log_lags {
-                story.kill(&["log-va"]).await;
+                story.cluster.kill_node("log-va", Loss::Unsynced).await;
             }
             let whole = story.write(1).await?;
             story.env.sleep(seconds(3)).await;
-            story.kill(&["log-va", "view-va-2a"]).await;
+            story.cluster.kill_nodes(&["log-va", "view-va-2a"], Loss::Unsynced).await;
             let kept = story.written.len();
             let lost = story.write(1).await?;
             story.env.sleep(seconds(3)).await;
             story.lose_majority().await;
-            story.start(&["log-va", "view-va-2a"]).await?;
+            story.cluster.start_nodes(&["log-va", "view-va-2a"]).await?;
             story.env.sleep(seconds(2)).await;
 
             let plan = story.plan().await??;
@@ -109,7 +114,7 @@ fn views_of_one_partition_go_back_to_the_newest_whole_version() {
             ensure!(matches!(seen, Err(ClientError::EpochChanged { .. })), "{seen:?}");
 
             // Views that return with the lost entry copy from those that have gone back.
-            story.start(&["view-or-1a", "view-or-2a"]).await?;
+            story.cluster.start_nodes(&["view-or-1a", "view-or-2a"]).await?;
             story.works(&VIEWS).await
         });
     }
@@ -126,19 +131,19 @@ fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
         story.lose_majority().await;
         let unseen = story.plan().await??;
         let Source::Log { committed, .. } = unseen.source else { anyhow::bail!("{unseen}") };
-        story.kill(&VA).await;
+        story.cluster.kill_nodes(&VA, Loss::Unsynced).await;
         story.apply(&unseen).await?;
-        story.kill(&["log-va"]).await;
+        story.cluster.kill_node("log-va", Loss::Unsynced).await;
 
         for datacenter in ["or", "ie"] {
-            story.cluster.return_datacenter(&name(datacenter)).await?;
+            story.cluster.return_datacenter(datacenter).await?;
         }
-        story.start(&["view-va-1a", "view-va-2a"]).await?;
+        story.cluster.start_nodes(&["view-va-1a", "view-va-2a"]).await?;
         story.env.sleep(seconds(10)).await;
-        story.client = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
+        story.client = story.cluster.client_in("or", ClientRole::Writer).await?;
         story.write(3 * CHECKPOINT as usize).await?;
         story.env.sleep(seconds(3)).await;
-        story.start(&["log-va", "view-va-1b"]).await?;
+        story.cluster.start_nodes(&["log-va", "view-va-1b"]).await?;
         story.env.sleep(seconds(45)).await;
         story.until_state(&["view-va-1a", "view-va-1b", "view-or-1a"], ViewState::Serving).await?;
         story.until_state(&["view-va-2a", "view-or-2a"], ViewState::Damaged).await?;
@@ -168,18 +173,18 @@ fn a_new_view_that_has_read_lost_entries_but_applied_none_starts_again() {
         story.write(2).await?;
         story.env.sleep(seconds(3)).await;
         let kept = story.written.len();
-        story.kill(&[&VA[..], &["log-va"]].concat()).await;
-        story.client = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
+        story.cluster.kill_nodes(&[&VA[..], &["log-va"]].concat(), Loss::Unsynced).await;
+        story.client = story.cluster.client_in("or", ClientRole::Writer).await?;
         story.write(2).await?;
 
         let new = name("view-or-1a");
-        story.kill(&["view-or-1a", "view-or-2a"]).await;
+        story.cluster.kill_nodes(&["view-or-1a", "view-or-2a"], Loss::Unsynced).await;
         story.cluster.wipe_view(&new)?;
         story.cluster.set_view_disk_full(&new, true);
-        story.start(&["view-or-1a"]).await?;
+        story.cluster.start_node("view-or-1a").await?;
         story.env.sleep(seconds(8)).await;
-        story.kill(&["log-or", "log-ie"]).await;
-        story.start(&[&VA[..], &["log-va"]].concat()).await?;
+        story.cluster.kill_nodes(&["log-or", "log-ie"], Loss::Unsynced).await;
+        story.cluster.start_nodes(&[&VA[..], &["log-va"]].concat()).await?;
         story.env.sleep(seconds(12)).await;
 
         let plan = story.plan().await??;
@@ -187,7 +192,7 @@ fn a_new_view_that_has_read_lost_entries_but_applied_none_starts_again() {
         story.env.sleep(seconds(10)).await;
         story.cluster.set_view_disk_full(&new, false);
         story.written.truncate(kept);
-        story.start(&["view-or-2a"]).await?;
+        story.cluster.start_node("view-or-2a").await?;
         story.works(&VIEWS).await
     });
 }
@@ -202,35 +207,31 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
             story.env.sleep(seconds(8)).await;
             let deadline = story.env.now() + PATIENCE;
             ensure!(
-                story.log.info(&name("log-va"), deadline).await?.leader == Some(name("log-va"))
+                story.operator.log.info(&name("log-va"), deadline).await?.leader
+                    == Some(name("log-va"))
             );
-            let far = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
+            let far = story.cluster.client_in("or", ClientRole::Writer).await?;
             let (at, id) = story.client.new_id().await?;
-            story.cluster.cut_off(&name("va"));
+            story.cluster.cut_off("va");
             let stale = (0..8).map(|number| {
-                let mut facts = Builder::new();
-                facts
-                    .insert(
-                        ["urn:stale", "urn:is", "urn:stale"].map(|iri| Term::Iri(iri.into())),
-                        None,
-                    )
-                    .expect("a fact");
+                let facts = inserting(["urn:stale", "urn:is", "urn:stale"].map(iri));
                 let id = beam_wire::TransactionId::new(id.born, number);
                 beam_wire::command::Command::Transact(facts.build(at.epoch, id, id.born, vec![]))
                     .encode()
             });
-            let alone = story.log.at(name("log-va"));
+            let alone = story.operator.log.at(name("log-va"));
             ensure!(alone.append(stale.collect(), story.env.now() + seconds(1)).await.is_err());
             let acknowledged = story.write_with(&far, 1).await?;
             story.env.sleep(seconds(3)).await;
-            story.kill(&["log-or", "log-ie"]).await;
+            story.cluster.kill_nodes(&["log-or", "log-ie"], Loss::Unsynced).await;
             if !views_survive {
-                story.kill(&["view-or-1a", "view-or-2a"]).await;
+                story.cluster.kill_nodes(&["view-or-1a", "view-or-2a"], Loss::Unsynced).await;
             }
             story.env.sleep(seconds(12)).await;
-            story.cluster.world.net().heal();
+            story.cluster.heal();
             story.env.sleep(seconds(6)).await;
-            let tail = story.log.info(&name("log-va"), story.env.now() + PATIENCE).await?.last;
+            let tail =
+                story.operator.log.info(&name("log-va"), story.env.now() + PATIENCE).await?.last;
             ensure!(
                 tail > Some(acknowledged.index),
                 "the story needs a tail beyond {acknowledged}, not {tail:?}"
@@ -248,14 +249,13 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
                     "{plan}"
                 );
                 story.written.pop();
-                story.start(&["view-or-1a", "view-or-2a"]).await?;
+                story.cluster.start_nodes(&["view-or-1a", "view-or-2a"]).await?;
                 let seen = story.client.query_all("ASK {}", Position::AtLeast(acknowledged)).await;
                 ensure!(matches!(seen, Err(ClientError::EpochChanged { .. })), "{seen:?}");
             }
             story.works(&VIEWS).await?;
-            let stale =
-                story.client.query_all("SELECT * { <urn:stale> ?p ?o }", Position::Latest).await?;
-            ensure!(stale.rows.is_empty() == views_survive);
+            let rows = story.client.rows("SELECT * { <urn:stale> ?p ?o }").await?;
+            ensure!(rows.is_empty() == views_survive);
             Ok(())
         });
     }
@@ -265,11 +265,11 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
 fn a_recovery_that_would_leave_no_whole_database_is_refused() {
     story(4, async |story| {
         story.write_and_truncate().await?;
-        story.kill(&["view-va-2a"]).await;
+        story.cluster.kill_node("view-va-2a", Loss::Unsynced).await;
         story.lose_majority().await;
         let refused = story.plan().await?;
         ensure!(matches!(refused, Err(NoRecovery::NotWhole { whole: None, .. })), "{refused:?}");
-        story.start(&["view-va-2a"]).await?;
+        story.cluster.start_node("view-va-2a").await?;
         let plan = story.plan().await??;
         ensure!(matches!(plan.source, Source::Log { .. }), "{plan}");
         story.apply(&plan).await?;
@@ -284,23 +284,27 @@ fn a_truncated_log_of_an_older_release_gets_one_identity() {
     use beam_disk::Disk;
     story(5, async |story| {
         story.write_and_truncate().await?;
-        story.kill(&super::LOGS).await;
+        story.cluster.kill_nodes(&super::LOGS, Loss::Unsynced).await;
         for node in super::LOGS {
-            let disk = story.cluster.disk(&name(node)).context("a log node has a disk")?.boot();
+            let disk = story.cluster.log_disk(node).boot();
             disk.remove("lineage")?;
             disk.sync_dir()?;
             disk.settled().await?;
         }
-        let identity = async |story: &super::Story, node| -> anyhow::Result<Option<LogIdentity>> {
-            let reply =
-                story.log.prove(&name(node), Vec::new(), story.env.now() + PATIENCE).await?;
-            Ok(reply.lineage.map(|lineage| lineage.log))
-        };
-        story.start(&["log-va", "log-or"]).await?;
+        let identity =
+            async |story: &super::Survivors, node| -> anyhow::Result<Option<LogIdentity>> {
+                let reply = story
+                    .operator
+                    .log
+                    .prove(&name(node), Vec::new(), story.env.now() + PATIENCE)
+                    .await?;
+                Ok(reply.lineage.map(|lineage| lineage.log))
+            };
+        story.cluster.start_nodes(&["log-va", "log-or"]).await?;
         story.write(1).await?;
         story.env.sleep(seconds(10)).await;
         ensure!(identity(story, "log-va").await?.is_none(), "the missing member may know it");
-        story.start(&["log-ie"]).await?;
+        story.cluster.start_node("log-ie").await?;
         story.env.sleep(seconds(10)).await;
         let first = identity(story, "log-va").await?;
         ensure!(

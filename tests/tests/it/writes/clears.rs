@@ -1,9 +1,9 @@
 //! Clears commit beside steady writers into the same graphs, and lose no setting, shape or receipt.
 
-use super::site::{OWNER, PATIENCE, Quad, Setup, Site, filler, insert_data, with_receipt};
+use super::setup::{Clients, OWNER, PATIENCE, Quad, Setup, filler, insert_data, with_receipt};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Statement};
-use beam_tests::{ms, seconds};
+use beam_tests::{amount, ms, seconds};
 use beam_wire::Code;
 use beam_wire::command::SPARING_FORMAT;
 use beam_wire::env::Sizes;
@@ -27,7 +27,7 @@ enum Clear {
 }
 
 /// Whether a write has an idempotency key, and with it a condition and a receipt.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum Key {
     Without,
     With,
@@ -54,21 +54,21 @@ fn clears_commit_beside_steady_writers_in_format_3() {
 
 #[test]
 fn a_clear_counts_what_it_has_deleted_beside_steady_writers() {
-    Setup { sizes: Sizes::default(), ..Setup::default() }.run(async |site| {
+    Setup { sizes: Sizes::default(), ..Setup::default() }.run(async |clients| {
         let earlier = filler("urn:earlier", 2_000, Some("urn:g"));
-        site.insert(&earlier).await?;
+        clients.insert(&earlier).await?;
 
-        let (_, id) = site.admin.new_id().await?;
-        let condition = with_receipt(&site.admin, id.random).await?;
+        let (_, id) = clients.admin.new_id().await?;
+        let condition = with_receipt(&clients.admin, id.random).await?;
         let statement = Statement::new("DROP ALL");
         let clearing = async {
-            site.admin.env().sleep(seconds(1)).await;
-            site.admin.update_if(id, &statement, &condition, true).await
+            clients.admin.env().sleep(seconds(1)).await;
+            clients.admin.update_if(id, &statement, &condition, true).await
         };
-        let (cleared, writes) = beside_writers(&site, Key::With, clearing).await?;
+        let (cleared, writes) = beside_writers(&clients, Key::With, clearing).await?;
 
         let effect = cleared?.1.context("the clear has no counts")?;
-        let gone = earlier.len() + writes * GRAPHS.len() - site.data().await?.len();
+        let gone = earlier.len() + writes * GRAPHS.len() - clients.data().await?.len();
         ensure!(gone > earlier.len(), "no write has come before the clear");
         ensure!(
             effect.exact && effect.deleted == gone as u64,
@@ -80,15 +80,15 @@ fn a_clear_counts_what_it_has_deleted_beside_steady_writers() {
 
 #[test]
 fn repeated_conflicts_of_an_update_end_as_a_conflict() {
-    Setup::default().run(async |site| {
+    Setup::default().run(async |clients| {
         let count = format!("SELECT (COUNT(*) AS ?n) {{ ?s <{OWNER}> ?o }}");
         let update = format!("INSERT {{ <urn:all> <urn:count> ?n }} WHERE {{ {count} }}");
-        let client = site.admin.within(seconds(3));
+        let client = clients.admin.within(seconds(3));
 
         // These writers do not wait for one another, so some write is always on its way.
         let write = async |number: u64| {
             client.env().sleep(ms(10 * number)).await;
-            site.insert(&in_each_graph(&site)).await
+            clients.insert(&in_each_graph(&clients)).await
         };
         let updating = async {
             client.env().sleep(ms(300)).await;
@@ -103,19 +103,23 @@ fn repeated_conflicts_of_an_update_end_as_a_conflict() {
     });
 }
 
-async fn without_and_with_shapes(site: Site) -> Result<()> {
-    site.admin.set_prefix("ex", "http://example.org/").await?;
-    check_all(&site).await.context("without shapes")?;
+async fn without_and_with_shapes(clients: Clients) -> Result<()> {
+    clients.admin.set_prefix("ex", "http://example.org/").await?;
+    check_all(&clients, false).await.context("without shapes")?;
 
-    site.store_shapes().await?;
-    check_all(&site).await.context("with shapes")
+    clients.store_shapes().await?;
+    check_all(&clients, true).await.context("with shapes")
 }
 
-async fn check_all(site: &Site) -> Result<()> {
+/// The quick tier checks either the pairs of equal keys or the others, and the long tier all.
+async fn check_all(clients: &Clients, equal_keys: bool) -> Result<()> {
     for writers in [Key::Without, Key::With] {
         for own in [Key::Without, Key::With] {
+            if amount((own == writers) != equal_keys, false) {
+                continue;
+            }
             for (clear, emptied) in CLEARS {
-                let checked = Box::pin(check(site, clear, emptied, own, writers)).await;
+                let checked = Box::pin(check(clients, clear, emptied, own, writers)).await;
                 checked.with_context(|| {
                     format!("{clear:?} {own:?} a key, beside writers {writers:?} keys")
                 })?;
@@ -126,21 +130,21 @@ async fn check_all(site: &Site) -> Result<()> {
 }
 
 async fn check(
-    site: &Site,
+    clients: &Clients,
     clear: Clear,
     emptied: &[Option<&str>],
     own: Key,
     writers: Key,
 ) -> Result<()> {
-    let earlier = in_each_graph(site);
-    site.insert(&earlier).await?;
-    let [settings, shapes] = site.system_facts().await?;
+    let earlier = in_each_graph(clients);
+    clients.insert(&earlier).await?;
+    let [settings, shapes] = clients.system_facts().await?;
 
     let (cleared, receipts) =
-        beside_writers(site, writers, send_clear(&site.admin, clear, own)).await?;
+        beside_writers(clients, writers, send_clear(&clients.admin, clear, own)).await?;
     cleared?;
 
-    let data = site.data().await?;
+    let data = clients.data().await?;
     for (graph, quad) in GRAPHS.iter().zip(&earlier) {
         ensure!(
             data.contains(quad) != emptied.contains(graph),
@@ -149,7 +153,7 @@ async fn check(
     }
 
     let expected = [settings + receipts + own.receipts(), shapes];
-    let found = site.system_facts().await?;
+    let found = clients.system_facts().await?;
     ensure!(
         found == expected,
         "the settings and the shapes have {found:?} facts, not {expected:?}"
@@ -157,24 +161,24 @@ async fn check(
     Ok(())
 }
 
-fn in_each_graph(site: &Site) -> [Quad; 3] {
-    GRAPHS.map(|graph| Quad::new(&site.new_iri(), OWNER, "urn:ann", graph))
+fn in_each_graph(clients: &Clients) -> [Quad; 3] {
+    GRAPHS.map(|graph| Quad::new(&clients.new_iri(), OWNER, "urn:ann", graph))
 }
 
 /// Does some work while two writers take turns. Returns its result, and the number of receipts that
 /// they committed.
 async fn beside_writers<T>(
-    site: &Site,
+    clients: &Clients,
     key: Key,
     work: impl Future<Output = T>,
 ) -> Result<(T, usize)> {
-    let env = site.admin.env();
+    let env = clients.admin.env();
     let is_over = Cell::new(false);
 
-    let first = write_until(site, key, &is_over);
+    let first = write_until(clients, key, &is_over);
     let second = async {
         env.sleep(ms(30)).await;
-        write_until(site, key, &is_over).await
+        write_until(clients, key, &is_over).await
     };
     let working = async {
         env.sleep(ms(50)).await;
@@ -188,16 +192,17 @@ async fn beside_writers<T>(
 }
 
 /// Returns the number of receipts that it has committed.
-async fn write_until(site: &Site, key: Key, is_over: &Cell<bool>) -> Result<usize> {
+async fn write_until(clients: &Clients, key: Key, is_over: &Cell<bool>) -> Result<usize> {
     let mut receipts = 0;
     while !is_over.get() {
         let sent =
-            Box::pin(send_update(&site.writer, &insert_data(&in_each_graph(site)), key)).await;
+            Box::pin(send_update(&clients.writer, &insert_data(&in_each_graph(clients)), key))
+                .await;
         match (sent, key) {
             (Ok(()), _) => receipts += key.receipts(),
             // Before format 4, a clear by name conflicts once with each key that is under way.
             (Err(error), Key::With)
-                if site.format < SPARING_FORMAT && error.code() == Some(Code::Conflict) => {}
+                if clients.format < SPARING_FORMAT && error.code() == Some(Code::Conflict) => {}
             (Err(error), _) => return Err(error).context("a steady writer"),
         }
     }

@@ -1,6 +1,6 @@
 //! An open transaction has a longest life.
 
-use super::site::Setup;
+use super::setup::Setup;
 use anyhow::ensure;
 use beam_wire::Code;
 use beam_wire::message::open::{IDLE_MAX, LIFE_MAX};
@@ -8,8 +8,8 @@ use beam_wire::message::open::{IDLE_MAX, LIFE_MAX};
 #[test]
 #[ignore = ".ci/long large"]
 fn no_ping_keeps_a_transaction_without_end() {
-    Setup { partitions: 1, ..Setup::default() }.run(async |site| {
-        let (env, transaction) = (site.writer.env(), site.writer.begin().await?);
+    Setup { partitions: 1, ..Setup::default() }.run(async |clients| {
+        let (env, transaction) = (clients.writer.env(), clients.writer.begin().await?);
         let began = env.now();
         let error = loop {
             env.sleep(IDLE_MAX / 2).await;

@@ -12,5 +12,5 @@ mod long_facts;
 mod replace;
 mod routes;
 mod rules;
-mod site;
+mod setup;
 mod union;

@@ -1,8 +1,9 @@
 //! Replacing a graph conflicts with, and validates, only the facts that it changes.
 
-use super::site::{ENTRY_FACTS, OWNER, Quad, Setup, Site, filler, insert_data, iri};
+use super::setup::{Clients, ENTRY_FACTS, OWNER, Quad, Setup, filler, insert_data};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Transaction};
+use beam_tests::{amount, iri};
 use beam_wire::env::{Env, Sizes};
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -26,14 +27,14 @@ const WAYS: [Way; 3] = [Way::Bulk { parts: 0 }, Way::Bulk { parts: 2 }, Way::Dro
 
 #[test]
 fn a_replacement_conflicts_only_with_readers_of_changed_facts() {
-    Setup::default().run(async |site| {
+    Setup::default().run(async |clients| {
         for way in WAYS {
             for graph in [Some("urn:g"), None] {
-                check_readers(&site, way, graph)
+                check_readers(&clients, way, graph)
                     .await
                     .with_context(|| format!("{way:?} of {graph:?}"))?;
             }
-            check_readers_of_new_graph(&site, way)
+            check_readers_of_new_graph(&clients, way)
                 .await
                 .with_context(|| format!("{way:?} of a new graph"))?;
         }
@@ -41,28 +42,28 @@ fn a_replacement_conflicts_only_with_readers_of_changed_facts() {
     });
 }
 
-async fn check_readers(site: &Site, way: Way, graph: Option<&str>) -> Result<()> {
+async fn check_readers(clients: &Clients, way: Way, graph: Option<&str>) -> Result<()> {
     let old = document("urn:old", graph);
     let new = document("urn:new", graph);
     let (deleted, inserted, unchanged) = (&old[0], &new[0], &old[1]);
 
     for (read, expected) in [(&unrelated(), 1), (unchanged, 1), (deleted, 2), (inserted, 2)] {
-        replace(&site.writer, way, &[graph], &old).await?;
-        let attempts = attempts_of_reader(&site.writer, read, way, graph, &new).await?;
+        replace(&clients.writer, way, &[graph], &old).await?;
+        let attempts = attempts_of_reader(&clients.writer, read, way, graph, &new).await?;
         ensure!(attempts == expected, "a reader of {read:?} took {attempts} attempts");
     }
     Ok(())
 }
 
-async fn check_readers_of_new_graph(site: &Site, way: Way) -> Result<()> {
-    let name = site.new_iri();
+async fn check_readers_of_new_graph(clients: &Clients, way: Way) -> Result<()> {
+    let name = clients.new_iri();
     let graph = Some(name.as_str());
     let new = document("urn:new", graph);
 
     for (read, expected) in [(&unrelated(), 1), (&new[0], 2)] {
-        let attempts = attempts_of_reader(&site.writer, read, way, graph, &new).await?;
+        let attempts = attempts_of_reader(&clients.writer, read, way, graph, &new).await?;
         ensure!(attempts == expected, "a reader of {read:?} took {attempts} attempts");
-        replace(&site.writer, way, &[graph], &[]).await?;
+        replace(&clients.writer, way, &[graph], &[]).await?;
     }
     Ok(())
 }
@@ -102,14 +103,14 @@ async fn attempts_of_reader(
 /// With tiny sizes, the requests to views grow with the facts that are read.
 #[test]
 fn a_replacement_under_shapes_does_not_read_the_other_targets() {
-    Setup { sizes: Sizes::tiny(), ..Setup::default() }.run(async |site| {
-        site.store_shapes().await?;
-        let alone = requests_of_replacements(&site).await?;
+    Setup { sizes: Sizes::tiny(), ..Setup::default() }.run(async |clients| {
+        clients.store_shapes().await?;
+        let alone = requests_of_replacements(&clients).await?;
 
         let targets =
-            (0..600).map(|_| Quad::new(&site.new_iri(), OWNER, "urn:bob", Some("urn:targets")));
-        site.insert(&Vec::from_iter(targets)).await?;
-        let among_targets = requests_of_replacements(&site).await?;
+            (0..600).map(|_| Quad::new(&clients.new_iri(), OWNER, "urn:bob", Some("urn:targets")));
+        clients.insert(&Vec::from_iter(targets)).await?;
+        let among_targets = requests_of_replacements(&clients).await?;
         let is_alike =
             alone.iter().zip(&among_targets).all(|(few, many)| *many <= few + REQUESTS_SLACK);
         ensure!(
@@ -118,9 +119,9 @@ fn a_replacement_under_shapes_does_not_read_the_other_targets() {
         );
 
         // A further shape is checked against all targets, which shows that the count would notice.
-        let before = requests(&site).await?;
-        site.store_shapes().await?;
-        let of_all = requests(&site).await? - before;
+        let before = requests(&clients).await?;
+        clients.store_shapes().await?;
+        let of_all = requests(&clients).await? - before;
         ensure!(of_all > 2 * REQUESTS_SLACK, "validating all targets took only {of_all} requests");
         Ok(())
     });
@@ -128,37 +129,42 @@ fn a_replacement_under_shapes_does_not_read_the_other_targets() {
 
 /// The requests that each way takes for a named graph, for the default graph and for a graph that
 /// does not exist.
-async fn requests_of_replacements(site: &Site) -> Result<Vec<u64>> {
+async fn requests_of_replacements(clients: &Clients) -> Result<Vec<u64>> {
     for graph in [Some("urn:g"), None] {
-        replace(&site.writer, Way::DropAndInsert, &[graph], &document(&site.new_iri(), graph))
-            .await?;
+        replace(
+            &clients.writer,
+            Way::DropAndInsert,
+            &[graph],
+            &document(&clients.new_iri(), graph),
+        )
+        .await?;
     }
 
     let mut counts = Vec::new();
     for way in WAYS {
-        let missing = site.new_iri();
+        let missing = clients.new_iri();
         for graph in [Some("urn:g"), None, Some(missing.as_str())] {
-            let before = requests(site).await?;
-            replace(&site.writer, way, &[graph], &document(&site.new_iri(), graph)).await?;
-            counts.push(requests(site).await? - before);
+            let before = requests(clients).await?;
+            replace(&clients.writer, way, &[graph], &document(&clients.new_iri(), graph)).await?;
+            counts.push(requests(clients).await? - before);
         }
     }
     Ok(counts)
 }
 
-async fn requests(site: &Site) -> Result<u64> {
-    let (_, load) = site.admin.api_load().await?;
+async fn requests(clients: &Clients) -> Result<u64> {
+    let (_, load) = clients.admin.api_load().await?;
     Ok(load.requests - load.hedges)
 }
 
 #[test]
 fn replacements_agree_with_the_model_on_both_sides_of_the_limits() {
-    for partitions in [1, 2] {
-        Setup { seed: partitions.into(), partitions, ..Setup::default() }.run(async |site| {
-            let mut model = Model { site, quads: BTreeSet::new() };
+    for partitions in amount(2, 1)..=2 {
+        Setup { seed: partitions.into(), partitions, ..Setup::default() }.run(async |clients| {
+            let mut model = Model { clients, quads: BTreeSet::new() };
             model.cross_the_limits().await.context("without shapes")?;
 
-            model.site.store_shapes().await?;
+            model.clients.store_shapes().await?;
             model.cross_the_limits().await.context("with shapes")
         });
     }
@@ -166,7 +172,7 @@ fn replacements_agree_with_the_model_on_both_sides_of_the_limits() {
 
 /// A cluster, and the facts that it must have.
 struct Model {
-    site: Site,
+    clients: Clients,
     quads: BTreeSet<Quad>,
 }
 
@@ -177,8 +183,8 @@ impl Model {
         graphs.extend(names.iter().map(|name| Some(name.as_str())));
 
         for way in WAYS {
-            let first = self.site.admin.env().random_below(2);
-            let last = first + self.site.admin.env().random_below(2);
+            let first = self.clients.admin.env().random_below(2);
+            let last = first + self.clients.admin.env().random_below(2);
             // Each step finds as many facts as the step before it has left.
             for facts in [ENTRY_FACTS, 0, ENTRY_FACTS + 1, 0, FACTS_MAX, FACTS_MAX + 1, 5] {
                 self.replace(way, &graphs[first..=last], facts).await?;
@@ -196,8 +202,8 @@ impl Model {
     /// Replaces some graphs by so many random facts, and compares the whole database.
     async fn replace(&mut self, way: Way, graphs: &[Option<&str>], facts: usize) -> Result<()> {
         let step = format!("{way:?} of {} graphs by {facts} facts", graphs.len());
-        let new = random_quads(self.site.admin.env(), graphs, facts);
-        Box::pin(replace(&self.site.writer, way, graphs, &new))
+        let new = random_quads(self.clients.admin.env(), graphs, facts);
+        Box::pin(replace(&self.clients.writer, way, graphs, &new))
             .await
             .with_context(|| step.clone())?;
 
@@ -205,7 +211,7 @@ impl Model {
         self.quads.retain(|quad| !cleared.contains(&quad.graph));
         self.quads.extend(new);
 
-        let found = self.site.data().await?;
+        let found = self.clients.data().await?;
         let wrong = Vec::from_iter(found.symmetric_difference(&self.quads));
         ensure!(wrong.is_empty(), "{step}: the database and the model differ in {wrong:?}");
         Ok(())

@@ -1,11 +1,12 @@
 //! The routes by which the SDK inserts a fact.
 
-use super::site::{ENTRY_FACTS, Quad, Site, filler, insert_data, iri, with_receipt};
+use super::setup::{Clients, ENTRY_FACTS, Quad, filler, insert_data, with_receipt};
 use anyhow::Result;
 use beam_client::{
     Builder, Client, ClientError, Isolation, LoadError, LogIndex, OnConflict, Revert, Statement,
     Subset, Transaction, TransactionId, Version,
 };
+use beam_tests::iri;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
@@ -47,16 +48,16 @@ pub struct Insert {
 }
 
 impl Insert {
-    pub async fn prepare(site: &Site, route: Route, quad: &Quad) -> Result<Insert> {
-        let (mut at, id) = site.admin.new_id().await?;
+    pub async fn prepare(clients: &Clients, route: Route, quad: &Quad) -> Result<Insert> {
+        let (mut at, id) = clients.admin.new_id().await?;
         let mut quads = vec![quad.clone()];
         match route {
             Route::LargeUpdate | Route::BulkWithParts => {
-                quads.extend(filler(&site.new_iri(), ENTRY_FACTS + 1, None))
+                quads.extend(filler(&clients.new_iri(), ENTRY_FACTS + 1, None))
             }
             Route::Revert => {
-                site.insert(&quads).await?;
-                at = site.delete(&quads).await?;
+                clients.insert(&quads).await?;
+                at = clients.delete(&quads).await?;
             }
             _ => {}
         }

@@ -1,12 +1,12 @@
 //! Each rule of writing, through each route.
 
 use super::routes::{Insert, ROUTES, Route};
-use super::site::{OWNER, Quad, Setup, Site, WRITER};
+use super::setup::{Clients, OWNER, Quad, Setup, WRITER};
 use anyhow::{Context, Result, ensure};
 use beam_client::{
     Client, ClientError, Position, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, UNION_GRAPH, Writer,
 };
-use beam_testbed::name;
+use beam_tests::name;
 use beam_wire::Code;
 
 #[derive(Clone, Copy, Debug)]
@@ -34,12 +34,12 @@ const UNDER_SHAPES: [Rule; 2] = [Rule::ViolationChangesNothing, Rule::Conforming
 
 #[test]
 fn each_rule_holds_on_each_route() {
-    Setup::default().run(async |site| {
-        let without_shapes = failures(&site, &ALWAYS).await;
+    Setup::default().run(async |clients| {
+        let without_shapes = failures(&clients, &ALWAYS).await;
 
-        site.store_shapes().await?;
-        let mut with_shapes = failures(&site, &UNDER_SHAPES).await;
-        with_shapes.extend(failures(&site, &ALWAYS).await);
+        clients.store_shapes().await?;
+        let mut with_shapes = failures(&clients, &UNDER_SHAPES).await;
+        with_shapes.extend(failures(&clients, &ALWAYS).await);
 
         let all_hold = without_shapes.is_empty() && with_shapes.is_empty();
         ensure!(all_hold, "without shapes: {without_shapes:#?}\nwith shapes: {with_shapes:#?}");
@@ -47,13 +47,13 @@ fn each_rule_holds_on_each_route() {
     });
 }
 
-async fn failures(site: &Site, rules: &[Rule]) -> Vec<String> {
+async fn failures(clients: &Clients, rules: &[Rule]) -> Vec<String> {
     let mut failures = Vec::new();
     for &rule in rules {
         for route in ROUTES {
             if let Some(reason) = why_impossible(rule, route) {
                 println!("{rule:?} by {route:?} cannot exist: {reason}");
-            } else if let Err(error) = Box::pin(check(site, rule, route)).await {
+            } else if let Err(error) = Box::pin(check(clients, rule, route)).await {
                 failures.push(format!("{rule:?} by {route:?}: {error:#}"));
             }
         }
@@ -74,63 +74,63 @@ fn why_impossible(rule: Rule, route: Route) -> Option<&'static str> {
     }
 }
 
-async fn check(site: &Site, rule: Rule, route: Route) -> Result<()> {
+async fn check(clients: &Clients, rule: Rule, route: Route) -> Result<()> {
     let graph = match rule {
         Rule::OnlyAdminsWriteSettings => SETTINGS_GRAPH,
         Rule::OnlyAdminsWriteShapes => SHAPES_GRAPH,
         Rule::UnionGraphTakesNoInsert => UNION_GRAPH,
         _ => "urn:g",
     };
-    let subject = site.new_iri();
+    let subject = clients.new_iri();
     let quad = Quad::new(&subject, OWNER, "urn:ann", Some(graph));
-    let insert = Insert::prepare(site, route, &quad).await.context("preparing the write")?;
-    let case = Case { site, quad, insert };
+    let insert = Insert::prepare(clients, route, &quad).await.context("preparing the write")?;
+    let case = Case { clients, quad, insert };
 
     match rule {
         Rule::OneIdCommitsOnce => case.commits_once().await,
         Rule::HistoryNamesTheWriter => case.names_the_writer().await,
         Rule::OnlyAdminsWriteSettings | Rule::OnlyAdminsWriteShapes => {
-            let error = case.refusal(&site.writer).await?;
+            let error = case.refusal(&clients.writer).await?;
             ensure!(error.code() == Some(Code::Denied), "{error:?}");
-            case.commits(&site.admin).await
+            case.commits(&clients.admin).await
         }
         Rule::UnionGraphTakesNoInsert => {
-            let error = case.refusal(&site.admin).await?;
+            let error = case.refusal(&clients.admin).await?;
             ensure!(error.code() == Some(Code::Invalid), "{error:?}");
             Ok(())
         }
         Rule::ViolationChangesNothing => {
-            site.insert(&[Quad::new(&subject, OWNER, "urn:bob", None)]).await?;
-            let error = case.refusal(&site.writer).await?;
+            clients.insert(&[Quad::new(&subject, OWNER, "urn:bob", None)]).await?;
+            let error = case.refusal(&clients.writer).await?;
             ensure!(matches!(error, ClientError::Violation(_)), "{error:?}");
             Ok(())
         }
-        Rule::ConformingWriteCommits => case.commits(&site.writer).await,
+        Rule::ConformingWriteCommits => case.commits(&clients.writer).await,
     }
 }
 
 /// A new fact, and the write that inserts it.
 struct Case<'a> {
-    site: &'a Site,
+    clients: &'a Clients,
     quad: Quad,
     insert: Insert,
 }
 
 impl Case<'_> {
     async fn commits_once(&self) -> Result<()> {
-        self.commits(&self.site.writer).await?;
-        self.site.delete(std::slice::from_ref(&self.quad)).await?;
+        self.commits(&self.clients.writer).await?;
+        self.clients.delete(std::slice::from_ref(&self.quad)).await?;
 
-        self.insert.send(&self.site.writer).await.context("repeating the write")?;
-        ensure!(!self.site.has(&self.quad).await?, "the write was applied twice");
+        self.insert.send(&self.clients.writer).await.context("repeating the write")?;
+        ensure!(!self.clients.has(&self.quad).await?, "the write was applied twice");
         Ok(())
     }
 
     async fn names_the_writer(&self) -> Result<()> {
-        self.commits(&self.site.writer.on_behalf_of(name("ann"))).await?;
+        self.commits(&self.clients.writer.on_behalf_of(name("ann"))).await?;
 
         let subset = Subset { graph: None, subject: Some(self.quad.triple[0].clone()) };
-        let history = self.site.admin.history(None, Position::Latest, &subset, 1).await?;
+        let history = self.clients.admin.history(None, Position::Latest, &subset, 1).await?;
         let newest = history.transactions.first().context("the history lacks the write")?;
         let expected = Writer { client: name(WRITER), user: Some(name("ann")) };
         ensure!(newest.writer == Some(expected), "{newest:?}");
@@ -139,19 +139,19 @@ impl Case<'_> {
 
     async fn commits(&self, client: &Client) -> Result<()> {
         self.insert.send(client).await?;
-        ensure!(self.site.has(&self.quad).await?, "the committed fact is missing");
+        ensure!(self.clients.has(&self.quad).await?, "the committed fact is missing");
         Ok(())
     }
 
     /// The error of the write, which must change nothing and leave no receipt.
     async fn refusal(&self, client: &Client) -> Result<ClientError> {
-        let data = self.site.data().await?;
-        let system_facts = self.site.system_facts().await?;
+        let data = self.clients.data().await?;
+        let system_facts = self.clients.system_facts().await?;
 
         let error = self.insert.send(client).await.err().context("the write was accepted")?;
-        ensure!(self.site.data().await? == data, "the refused write has changed the data");
+        ensure!(self.clients.data().await? == data, "the refused write has changed the data");
         ensure!(
-            self.site.system_facts().await? == system_facts,
+            self.clients.system_facts().await? == system_facts,
             "the refused write has changed a system graph"
         );
         Ok(error)

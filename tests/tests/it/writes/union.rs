@@ -1,11 +1,11 @@
 //! Under the union, a delete without a graph is refused if a named graph keeps its triple, however
 //! recently that was written.
 
-use super::site::{ENTRY_FACTS, PATIENCE};
+use super::setup::ENTRY_FACTS;
 use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, Statement};
-use beam_tests::{SimCluster, ms, seconds, with_large_stack};
-use beam_wire::Role;
+use beam_tests::layouts::one_replica;
+use beam_tests::{SimCluster, ms, seconds, simulate};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Size, Sizes};
 
@@ -51,18 +51,16 @@ impl Delete {
 /// has yet to hear of the write.
 #[test]
 fn a_refusal_follows_the_last_acknowledged_write() {
-    with_large_stack(|| SimWorld::run(1, deletes_follow_writes));
+    simulate(1, deletes_follow_writes);
 }
 
 async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
     let world = world.with_sizes(Sizes::default().with(Size::EntryFacts, ENTRY_FACTS));
-    let mut cluster =
-        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
-    let clients = cluster.clients(PATIENCE).await?;
+    let mut cluster = SimCluster::start_with(world, one_replica).await?;
+    let clients = cluster.clients().await?;
     let [writer, deleter] = [0, 2].map(|number| &clients[&cluster.topology.datacenters[number]]);
-    let logs = Vec::from_iter(cluster.topology.nodes_with(Role::Log).map(|node| node.bind()));
-    for other in &logs[..2] {
-        cluster.world.net().set_link(*other, logs[2], Link { latency: ms(100), ..Link::default() });
+    for other in ["log-va", "log-or"] {
+        cluster.set_link(other, "log-ie", Link { latency: ms(100), ..Link::default() });
     }
     writer.update("INSERT DATA { <urn:old> <urn:old> 1 }").await?;
 
@@ -76,7 +74,7 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
     ] {
         let triple = format!("<urn:{delete:?}> <urn:p> 1");
         for (write, expected) in [("INSERT", Err(true)), ("DELETE", Ok(()))] {
-            cluster.env().sleep(seconds(1)).await;
+            cluster.sleep(seconds(1)).await;
             writer.update(&format!("{write} DATA {{ GRAPH <urn:g> {{ {triple} }} }}")).await?;
             let outcome = delete.send(deleter, &triple).await;
             let names_graph = |error: &ClientError| error.to_string().contains("the graph <urn:g>");

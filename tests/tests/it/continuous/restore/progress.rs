@@ -1,6 +1,6 @@
 //! The status and the metrics show a restore that is under way.
 
-use crate::continuous::{single, small, story};
+use crate::continuous::run;
 use anyhow::{Result, bail, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys, Objects, Page, RequestError, Sent};
@@ -9,8 +9,8 @@ use beam_control::health::{Cause, Finding, Health, Restoring, Severity};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
 use beam_server::node::{BackupUse, FromBackup};
-use beam_testbed::name;
 use beam_tests::backups::URL;
+use beam_tests::layouts::{single_node, smallest_healthy};
 use beam_tests::seconds;
 use beam_wire::Role;
 use beam_wire::env::Env;
@@ -77,13 +77,13 @@ fn states(health: &Health) -> Result<Vec<&Restoring>> {
 
 #[test]
 fn a_cluster_that_waits_for_its_bucket_says_only_that() {
-    story(small, |mut site| async move {
-        site.cluster.lose_everything(|_| {}).await?;
-        site.store.fail(100);
-        site.cluster.start_from(&site.store, BackupUse::Restore(Goal::Latest)).await?;
-        site.env.sleep(seconds(20)).await;
+    run(smallest_healthy, async |mut story| {
+        story.cluster.lose_everything(|_| {}).await?;
+        story.store.fail(100);
+        story.cluster.start_from(&story.store, BackupUse::Restore(Goal::Latest)).await?;
+        story.env.sleep(seconds(20)).await;
 
-        let health = site.health().await?;
+        let health = story.health().await?;
         let states = states(&health)?;
         assert_eq!(states.len(), 5, "one log node and four views: {states:?}");
         ensure!(
@@ -97,21 +97,21 @@ fn a_cluster_that_waits_for_its_bucket_says_only_that() {
 
 #[test]
 fn a_view_reports_the_bytes_of_its_base() {
-    story(single, |mut site| async move {
-        site.write(25).await?;
-        site.add_base().await?;
-        let objects = site.store.objects().clone();
+    run(single_node, async |mut story| {
+        story.write(25).await?;
+        story.add_base().await?;
+        let objects = story.store.objects().clone();
         let parts = objects.iter().filter(|(name, _)| name.starts_with("segments/"));
         let total_bytes: u64 = parts.map(|(_, bytes)| bytes.len() as u64).sum();
 
-        site.cluster.lose_everything(|_| {}).await?;
-        let slow = Arc::new(SlowParts { env: site.env.clone(), store: site.store.clone() });
+        story.cluster.lose_everything(|_| {}).await?;
+        let slow = Arc::new(SlowParts { env: story.env.clone(), store: story.store.clone() });
         let bucket = Bucket::new(URL, slow, Keys::of(&[[7; 32]]));
-        site.cluster.backup = Some(FromBackup { bucket, usage: BackupUse::Copy(Goal::Latest) });
-        site.cluster.start_node(&name("log-va")).await?;
-        site.env.sleep(seconds(15)).await;
+        story.cluster.backup = Some(FromBackup { bucket, usage: BackupUse::Copy(Goal::Latest) });
+        story.cluster.start_node("log-va").await?;
+        story.env.sleep(seconds(15)).await;
 
-        let health = site.health().await?;
+        let health = story.health().await?;
         let [state] = states(&health)?[..] else { bail!("{:?}", health.findings) };
         assert_eq!(
             (state.role, state.total_bytes, &state.obstacle),
@@ -119,7 +119,7 @@ fn a_view_reports_the_bytes_of_its_base() {
         );
         ensure!((total_bytes / 5..total_bytes).contains(&state.done_bytes), "{state:?}");
 
-        let mut metrics = Exposition::new(&site.cluster.topology.cluster);
+        let mut metrics = Exposition::new(&story.cluster.topology.cluster);
         of_cluster(&mut metrics, Some(&health));
         let metrics = metrics.to_string();
         for (metric, value) in [
@@ -132,6 +132,6 @@ fn a_view_reports_the_bytes_of_its_base() {
                 "{metrics}"
             );
         }
-        site.has(25).await
+        story.has(25).await
     });
 }

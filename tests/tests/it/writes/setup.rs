@@ -4,14 +4,13 @@ use anyhow::{Result, bail};
 use beam_client::{
     Client, ClientError, Condition, Position, Receipt, SETTINGS_GRAPH, SHAPES_GRAPH, Term, Version,
 };
-use beam_testbed::{name, partition};
-use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_tests::layouts::logs_and;
+use beam_tests::{ClientExt, SimCluster, iri, partition, seconds, simulate};
+use beam_wire::Role;
 use beam_wire::command::FORMAT;
-use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::open::LIFE_MAX;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Role};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -23,7 +22,7 @@ pub const ENTRY_FACTS: usize = 12;
 /// The shapes allow each subject one value of this predicate.
 pub const OWNER: &str = "urn:owner";
 
-/// The name in the certificate of [`Site::writer`].
+/// The name in the certificate of [`Clients::writer`].
 pub const WRITER: &str = "client-2";
 
 /// Three log nodes in three datacenters, one api node, and one view for each partition.
@@ -46,17 +45,19 @@ impl Default for Setup {
 }
 
 impl Setup {
-    pub fn run(self, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) {
+    pub fn run(self, story: impl AsyncFnOnce(Clients) -> Result<()>) {
         let Setup { seed, partitions, format, sizes } = self;
-        with_large_stack(move || {
-            SimWorld::run(seed, |world| async move {
-                let world = world.with_sizes(sizes);
-                let mut cluster =
-                    SimCluster::prepare(world, 0.0, |topology| shrink(topology, partitions))?;
-                cluster.lifetime = 2 * LIFE_MAX;
-                let site = Site::start(&mut cluster, format).await?;
-                story(site).await
-            })
+        simulate(seed, async |world| {
+            let mut cluster = SimCluster::prepare(world.with_sizes(sizes), |topology| {
+                shrink(topology, partitions)
+            })?;
+            cluster.lifetime = 2 * LIFE_MAX;
+            cluster.formats =
+                cluster.topology.nodes.iter().map(|node| (node.name.clone(), format)).collect();
+            cluster.start_all().await?;
+            let admin = cluster.admin().await?;
+            let writer = cluster.writer().await?;
+            story(Clients { admin, writer, format }).await
         });
     }
 }
@@ -64,8 +65,9 @@ impl Setup {
 /// Keeps the nodes of a [`Setup`].
 pub fn shrink(topology: &mut Topology, partitions: u32) {
     let kept = &["api-va", "view-va-1a", "view-va-2a"][..=partitions as usize];
+    logs_and(topology, kept);
+    // Generated reads and writes must meet no false conflict.
     topology.verdicts.slots_log2 = 16;
-    topology.nodes.retain(|node| node.has_role(Role::Log) || kept.contains(&node.name.as_str()));
 
     let views = topology.nodes.iter_mut().filter(|node| node.has_role(Role::View));
     for (number, view) in (1..).zip(views) {
@@ -74,27 +76,14 @@ pub fn shrink(topology: &mut Topology, partitions: u32) {
 }
 
 /// The clients of a running cluster.
-pub struct Site {
+pub struct Clients {
     pub admin: Client,
     pub writer: Client,
     /// The command format in force.
     pub format: u16,
 }
 
-impl Site {
-    async fn start(cluster: &mut SimCluster, format: u16) -> Result<Site> {
-        let topology = cluster.topology.clone();
-        for node in &topology.nodes {
-            cluster.formats.insert(node.name.clone(), format);
-            cluster.start_node(&node.name).await?;
-        }
-
-        let admin = cluster.client(&name("va"), &[name("va")], ClientRole::Admin).await?;
-        let writer = cluster.client(&name("va"), &[name("va")], ClientRole::Writer).await?;
-        admin.within(seconds(120)).query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
-        Ok(Site { admin, writer, format })
-    }
-
+impl Clients {
     /// Puts a shape in force that allows each subject one [`OWNER`].
     pub async fn store_shapes(&self) -> Result<()> {
         let shape = format!(
@@ -116,15 +105,14 @@ impl Site {
     }
 
     pub async fn has(&self, quad: &Quad) -> Result<bool> {
-        let found = self.admin.query_all(&quad.ask(), Position::Latest).await?;
-        Ok(found.boolean() == Some(true))
+        self.admin.holds(&quad.in_sparql()).await
     }
 
     /// All facts outside of the system graphs.
     pub async fn data(&self) -> Result<BTreeSet<Quad>> {
         let query = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
         let mut quads = BTreeSet::new();
-        for row in self.admin.query_all(query, Position::Latest).await?.rows {
+        for row in self.admin.rows(query).await? {
             let [Some(subject), Some(predicate), Some(object), graph] = &row[..] else {
                 bail!("{row:?} is no fact")
             };
@@ -138,12 +126,9 @@ impl Site {
 
     /// The numbers of facts in the settings, with the receipts, and in the shapes.
     pub async fn system_facts(&self) -> Result<[usize; 2]> {
-        Ok([self.count(SETTINGS_GRAPH).await?, self.count(SHAPES_GRAPH).await?])
-    }
-
-    async fn count(&self, graph: &str) -> Result<usize> {
-        let query = format!("SELECT ?p {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}");
-        Ok(self.admin.query_all(&query, Position::Latest).await?.rows.len())
+        let count =
+            async |graph| self.admin.count(&format!("GRAPH <{graph}> {{ ?s ?p ?o }}")).await;
+        Ok([count(SETTINGS_GRAPH).await?, count(SHAPES_GRAPH).await?])
     }
 
     /// An IRI that no fact has yet.
@@ -194,10 +179,6 @@ pub fn filler(subject: &str, count: usize, graph: Option<&str>) -> Vec<Quad> {
 
 pub fn insert_data(quads: &[Quad]) -> String {
     format!("INSERT DATA {{ {} }}", in_sparql(quads))
-}
-
-pub fn iri(text: &str) -> Term {
-    Term::Iri(text.to_owned())
 }
 
 fn in_sparql(quads: &[Quad]) -> String {

@@ -7,16 +7,16 @@ use beam_log::storage::rejoin_marker;
 use beam_log::types::LogNode;
 use beam_log::{LogOptions, LogRole};
 use beam_remote::log::{Reader, RemoteLog};
-use beam_testbed::{TopologyBuilder, eventually, name};
+use beam_testbed::TopologyBuilder;
+use beam_tests::{eventually, ms, name, seconds};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
-use beam_wire::identity::ClientRole;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Entries, Entry, LogInfoReply};
 use beam_wire::quic::directory::{Directory, DirectoryOptions};
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Peers, Service};
 use beam_wire::topology::{Topology, service_name};
-use beam_wire::{CallError, Code, Identity, LogIndex, Role as NodeRole};
+use beam_wire::{CallError, ClientRole, Code, Identity, LogIndex, Role, Version};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -29,13 +29,13 @@ pub const ZONE: &str = "beam.test";
 pub const FIRST_ENTRY: &[u8] = b"genesis";
 
 /// A running log node; none before its start and after its end.
-type Role = Arc<Mutex<Option<Arc<LogRole>>>>;
+type RunningRole = Arc<Mutex<Option<Arc<LogRole>>>>;
 
 /// Serves the calls to a log node.
 struct LogService {
     identity: Identity,
     boot: u64,
-    role: Role,
+    role: RunningRole,
 }
 
 impl Service for LogService {
@@ -59,7 +59,7 @@ pub struct Machine {
     pub address: SocketAddr,
     pub disk: SimDisk,
     credentials: Credentials,
-    role: Role,
+    role: RunningRole,
 }
 
 impl Machine {
@@ -78,9 +78,18 @@ impl Drop for Machine {
     }
 }
 
-const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
+pub const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
-pub struct Cluster {
+/// The usual log nodes, one in each datacenter.
+pub const HOSTS: [&str; 3] = ["log-va", "log-or", "log-ie"];
+
+/// The first of the usual log nodes that does not lead.
+pub fn follower_of(leader: &str) -> &'static str {
+    HOSTS.into_iter().find(|host| *host != leader).unwrap()
+}
+
+/// Log nodes without the other roles of a node.
+pub struct LogNodes {
     pub world: SimWorld,
     /// The environment of the test itself.
     pub env: Env,
@@ -95,19 +104,14 @@ pub struct Cluster {
     link: Link,
 }
 
-impl Cluster {
+impl LogNodes {
     /// Hosts named `log-va`, `log-or` and `log-ie`; none is started.
     pub fn new(world: &SimWorld, disk: SimDiskOptions, link: Link) -> Self {
-        Self::of(world, &DATACENTERS.map(|dc| (format!("log-{dc}"), dc)), disk, link)
+        Self::of(world, &Vec::from_iter(HOSTS.into_iter().zip(DATACENTERS)), disk, link)
     }
 
     /// Hosts with these names in these datacenters; none is started.
-    pub fn of(
-        world: &SimWorld,
-        hosts: &[(String, &str)],
-        disk: SimDiskOptions,
-        link: Link,
-    ) -> Self {
+    pub fn of(world: &SimWorld, hosts: &[(&str, &str)], disk: SimDiskOptions, link: Link) -> Self {
         let env = world.env("story");
         let cluster = name("beam");
         let authority = Authority::create(&env, &cluster, days(3650)).unwrap();
@@ -130,23 +134,21 @@ impl Cluster {
 
     fn add_machine(&mut self, node: LogNode, disk: SimDiskOptions) {
         let (host, datacenter) = (node.node.to_string(), node.datacenter.clone());
-        let identity =
-            Identity::node(name("beam"), datacenter, node.node.clone(), vec![NodeRole::Log]);
+        let identity = Identity::node(name("beam"), datacenter, node.node.clone(), vec![Role::Log]);
         let credentials = self.authority.issue(&self.env, &identity, days(30)).unwrap();
         let address = self.place(node.datacenter.as_str());
         let disk = SimDisk::new(&self.env.child(&format!("disk of {host}")), disk);
-        self.machines
-            .insert(host, Machine { node, address, disk, credentials, role: Role::default() });
+        self.machines.insert(
+            host,
+            Machine { node, address, disk, credentials, role: RunningRole::default() },
+        );
     }
 
     /// Adds a host without starting it. It is in DNS and in its own topology, but not in that of
     /// the others.
     pub fn add(&mut self, host: &str, datacenter: &str) {
         let node = LogNode { node: name(host), datacenter: name(datacenter) };
-        self.add_machine(
-            node,
-            SimDiskOptions { sync: Duration::from_millis(1), ..SimDiskOptions::default() },
-        );
+        self.add_machine(node, SimDiskOptions { sync: ms(1), ..SimDiskOptions::default() });
         self.publish_dns(datacenter, &[]);
     }
 
@@ -183,8 +185,8 @@ impl Cluster {
                 alias: None,
             }
         });
-        let answer = SrvAnswer { targets: targets.collect(), ttl: Duration::from_secs(5) };
-        self.world.dns().set(&service_name(NodeRole::Log, &name(datacenter), ZONE), Ok(answer));
+        let answer = SrvAnswer { targets: targets.collect(), ttl: seconds(5) };
+        self.world.dns().set(&service_name(Role::Log, &name(datacenter), ZONE), Ok(answer));
     }
 
     fn directory(&self, env: &Env) -> Directory {
@@ -192,7 +194,7 @@ impl Cluster {
             env,
             ZONE,
             DATACENTERS.map(name).to_vec(),
-            &[NodeRole::Log],
+            &[Role::Log],
             DirectoryOptions::default(),
         )
     }
@@ -201,6 +203,13 @@ impl Cluster {
         for host in self.machines.keys().cloned().collect::<Vec<_>>() {
             self.start(&host).await;
         }
+    }
+
+    /// Starts all nodes, and waits until `log-va` leads because its datacenter is preferred.
+    pub async fn start_led_by_va(&mut self) {
+        self.options.preferred = Some(name("va"));
+        self.start_all().await;
+        self.wait_until_led_by("log-va").await;
     }
 
     pub async fn start(&mut self, host: &str) {
@@ -316,7 +325,7 @@ impl Cluster {
     /// Waits until `look` returns a value. Fails after one virtual minute, with the state of all
     /// nodes.
     pub async fn wait<T: std::fmt::Debug>(&self, look: impl Fn(&Self) -> Option<T>) -> T {
-        let wait = eventually("the condition holds").within(Duration::from_secs(60)).every_ms(5);
+        let wait = eventually("the condition holds").within(seconds(60)).every_ms(5);
         let found = wait.sees(async || Ok(look(self)), Option::is_some).await;
         found
             .ok()
@@ -369,9 +378,29 @@ impl Cluster {
     /// The log as seen by an api node of a datacenter.
     pub fn client(&mut self, datacenter: &str) -> RemoteLog {
         let host = format!("api-{datacenter}-{}", self.hosts.len());
-        let identity =
-            Identity::node(name("beam"), name(datacenter), name(&host), vec![NodeRole::Api]);
+        let identity = Identity::node(name("beam"), name(datacenter), name(&host), vec![Role::Api]);
         self.caller(datacenter, &host, identity)
+    }
+
+    /// A client in each of the [`DATACENTERS`].
+    pub fn clients(&mut self) -> [RemoteLog; 3] {
+        DATACENTERS.map(|datacenter| self.client(datacenter))
+    }
+
+    /// A client in the datacenter of a node.
+    pub fn client_beside(&mut self, host: &str) -> RemoteLog {
+        let datacenter = self.machines[host].node.datacenter.clone();
+        self.client(datacenter.as_str())
+    }
+
+    /// Appends one entry, which must succeed within ten seconds.
+    pub async fn append(&self, client: &RemoteLog, body: &str) -> Version {
+        client.append(vec![body.to_owned().into()], self.deadline_in(10)).await.unwrap()[0]
+    }
+
+    /// The newest term of any node. All nodes must run.
+    pub fn term(&self) -> u64 {
+        self.machines.keys().map(|host| self.info(host).unwrap().term).max().unwrap()
     }
 
     /// The log as seen by an operator in a datacenter.
@@ -421,7 +450,7 @@ impl Cluster {
         self.read_from(client, host, LogIndex(0), below).await
     }
 
-    /// As [`Cluster::read_at`], starting from an index.
+    /// As [`LogNodes::read_at`], starting from an index.
     pub async fn read_from(
         &self,
         client: &RemoteLog,
