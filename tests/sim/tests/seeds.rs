@@ -6,6 +6,10 @@ use std::process::Command;
 /// A search usually ends after the first few of these.
 const SEEDS: &str = "--seeds 0..30 --jobs 1";
 
+/// Stories of much data, each of which takes as long as five others. The tests `writes::clears`
+/// and `bulk` of `beam-tests` are their quick counterparts.
+const HEAVY_STORIES: [&str; 2] = ["clears", "many-writes"];
+
 /// Runs the simulator, checks its exit code, and returns its output.
 #[track_caller]
 fn simulate(arguments: &str, code: i32) -> String {
@@ -16,20 +20,30 @@ fn simulate(arguments: &str, code: i32) -> String {
     text
 }
 
+fn reach_counters(story: &str) {
+    // Few seeds reach all that this story must, so its search begins with the likeliest.
+    let likeliest = if story == "truncation" { "--seeds 9 " } else { "" };
+    let arguments = format!("--story stories/{story}.toml --until-reached --no-shrink");
+    simulate(&format!("{likeliest}{SEEDS} {arguments}"), 0);
+}
+
 /// A unit test checks that the stories name every counter between them.
 #[test]
 fn all_stories_reach_their_counters_without_a_violation() {
     std::thread::scope(|scope| {
         for entry in std::fs::read_dir("stories").unwrap() {
-            let story = entry.unwrap().path();
-            scope.spawn(move || {
-                simulate(
-                    &format!("{SEEDS} --story {} --until-reached --no-shrink", story.display()),
-                    0,
-                )
-            });
+            let story = entry.unwrap().path().file_stem().unwrap().display().to_string();
+            if !HEAVY_STORIES.contains(&story.as_str()) {
+                scope.spawn(move || reach_counters(&story));
+            }
         }
     });
+}
+
+#[test]
+#[ignore = ".ci/long large"]
+fn heavy_stories_reach_their_counters_without_a_violation() {
+    HEAVY_STORIES.into_iter().for_each(reach_counters);
 }
 
 /// Any seed that has these events will do. They open many connections at once, and must do so in
@@ -41,7 +55,7 @@ fn a_seed_sends_the_same_packets_twice() {
 
 #[test]
 fn a_batch_of_drawn_scenarios_fails_with_what_it_has_not_reached() {
-    let text = simulate("--seeds 4,132 --only", 3);
+    let text = simulate("--seeds 3,4 --only", 3);
     assert!(
         text.contains("No violation, but this batch has never reached Restart, Kill,"),
         "{text}"
