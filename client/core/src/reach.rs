@@ -533,7 +533,7 @@ async fn expose(
             {
                 return Err(error);
             }
-            // The node is alive, and too old to check others.
+            // The node is alive, but has not checked the others.
             Err(_) => request.exposure().assume_lost(),
         }
     }

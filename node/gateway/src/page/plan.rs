@@ -44,8 +44,7 @@ async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Proble
     read(exchange, Wanted::volatile(), begin).await
 }
 
-/// Nodes of earlier releases estimate by the facts of all graphs, so only a caller who may read
-/// those gets estimates.
+/// Estimates can rest on the facts of all graphs, so only a caller who may read those gets them.
 fn describe(operator: &Operator, shows_estimate: bool) -> Value {
     json!({
         "depth": operator.depth,

@@ -27,8 +27,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The pause before a member is told again that did not listen. It may run an earlier version,
-/// which knows no such reports.
+/// The pause before a member is told again that did not listen.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly
@@ -252,7 +251,7 @@ async fn tell_on_one_stream(
             group.env.sleep(RETRY_AFTER).await;
             continue;
         }
-        // A member of an earlier version would release held entries on the report of their leader.
+        // A member that has restarted would release held entries on the report of their leader.
         let is_stated =
             |vote: &Vote| group.options.local_reads && vote.leader_id.node_id == group.id();
         if let Some(point) = flushed.get().filter(|point| !is_stated(&point.vote)) {

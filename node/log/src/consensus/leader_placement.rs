@@ -26,7 +26,6 @@ use crate::storage::store::LogStore;
 use beam_control::redundancy::check_member;
 use beam_remote::log::RemoteLog;
 use beam_wire::Timestamp;
-use beam_wire::error::Code;
 use beam_wire::ids::Name;
 use beam_wire::message::repairs::{Action, Record};
 use openraft::Instant as _;
@@ -247,8 +246,7 @@ impl LeaderPlacement {
         let answer =
             examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK)
                 .await;
-        // A voter of an earlier version knows no examination.
-        answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader()
+        matches!(answer, Ok(true)) && self.group.is_leader()
     }
 
     /// Whether a move is permitted, and this node still leads.

@@ -70,10 +70,7 @@ pub(super) async fn reaches_majority(
     let probe_of = |(id, voter): (u64, LogNode)| async move {
         let probed =
             group.env.timeout(time_limit(group), probe(network, id, &voter.node, bytes)).await;
-        // A node of an earlier version refuses the call, which shows nothing of its link.
-        probed
-            .is_ok_and(|probed| probed.err().is_none_or(|error| error.code == Code::Invalid))
-            .then_some(id)
+        matches!(probed, Ok(Ok(()))).then_some(id)
     };
     let mut probes: FuturesUnordered<_> =
         unproven.clone().into_iter().filter(|(id, _)| Some(*id) != except).map(probe_of).collect();

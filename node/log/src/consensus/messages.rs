@@ -139,8 +139,8 @@ impl HeartbeatAnswer {
     }
 }
 
-/// The body with which a `RaftPipe` opens if its sender reads [`Refusal::ConflictWithHint`].
-/// Earlier versions send and ignore an empty one.
+/// The body with which a `RaftPipe` opens. Without it, a node of 0.3.0 would send no
+/// [`Refusal::ConflictWithHint`].
 pub const READS_HINTS: &[u8] = &[1];
 
 /// Why the receiver of a pipe has not accepted a request.

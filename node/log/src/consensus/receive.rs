@@ -9,7 +9,7 @@ use super::leader_placement::abstains;
 use super::leadership::Leadership;
 use super::link_probe::{self, Examination};
 use super::messages::{
-    Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode,
+    Form, HeartbeatAnswer, HeartbeatBody, SnapshotBody, Span, VoteBody, encode,
 };
 use super::network::Network;
 use super::read_index::position;
@@ -139,7 +139,6 @@ impl Receive {
     /// Replication: requests in, answers out, in the same order.
     pub async fn replicate(&self, call: Handle<RaftPipe>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
-        let reads_hints = call.request.body.0.starts_with(READS_HINTS);
         let (items, mut replies) = call.split();
         let failed = Arc::new(Mutex::new(None));
         let (store, leadership) = (self.store.clone(), self.leadership.clone());
@@ -150,10 +149,7 @@ impl Receive {
         });
         let mut answers = pin!(self.group.raft.stream_append(requests));
         while let Some(answer) = answers.next().await {
-            let mut answer = answer.map_err(stopped)?;
-            if let Err(AppendError::Conflict { hint, .. }) = &mut answer {
-                hint.take_if(|_| !reads_hints);
-            }
+            let answer = answer.map_err(stopped)?;
             replies.reply(&answer.encode()).await?;
         }
         let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();

@@ -14,7 +14,7 @@ use crate::storage::store::LogStore;
 use crate::types::{LogNode, Vote};
 use beam_wire::codec;
 use beam_wire::env::{Task, Watched};
-use beam_wire::error::{CallError, Code};
+use beam_wire::error::CallError;
 use beam_wire::message::raft::RaftHeartbeat;
 use beam_wire::quic::CallOptions;
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -199,8 +199,7 @@ impl Leader {
     fn until(&self, vote: Vote, leads: &Leads, now: Duration, may_hold: bool) -> Option<Duration> {
         let (me, write_time) = (self.group.id(), self.store.usual_write_time());
         let mut term = self.term();
-        let is_held = may_hold && term.lease.has_one_version();
-        term.hold = if is_held {
+        term.hold = if may_hold {
             term.lease.hold(me, &leads.voters, write_time, now)
         } else {
             Duration::ZERO
@@ -257,18 +256,7 @@ impl Leader {
         }
         match answer.and_then(|answer| Ok(codec::decode(&answer.0)?)) {
             Ok(promise) => term.lease.hear(id, asked, promise, env.steady_time()),
-            Err(error) if error.code == Code::Invalid => {
-                if term.lease.hear_refusal(id) {
-                    tracing::warn!(
-                        "{node} runs an earlier version, so no reads are local until it is \
-                         upgraded"
-                    );
-                }
-            }
-            Err(error) => {
-                tracing::debug!("{node} has promised nothing: {error}");
-                term.lease.hear_nothing(id);
-            }
+            Err(error) => tracing::debug!("{node} has promised nothing: {error}"),
         }
     }
 

@@ -32,7 +32,6 @@ pub struct Lease {
 
 #[derive(Default)]
 struct Member {
-    version: Version,
     /// Whether its reads count for the length of the hold.
     has_readers: bool,
     promised_until: Duration,
@@ -42,17 +41,6 @@ struct Member {
     /// The round trip with the present queue of the link, and without any.
     queued: Least,
     distance: Least,
-}
-
-/// Whether a member knows local reads.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Version {
-    /// The first renewal is under way.
-    #[default]
-    Unknown,
-    /// The member's last answer was a promise, or the member has never answered.
-    Current,
-    Earlier,
 }
 
 /// The least of some recent delays.
@@ -106,7 +94,6 @@ impl Lease {
     /// A member has answered a renewal that was sent at `asked`.
     pub fn hear(&mut self, id: u64, asked: Duration, promise: Promise, now: Duration) {
         let Some(member) = self.members.get_mut(&id) else { return };
-        member.version = Version::Current;
         if !promise.lasts.is_zero() {
             member.promised_until =
                 member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
@@ -120,29 +107,6 @@ impl Lease {
         if let Some(lag) = promise.lag {
             member.lag.add(now, lag, LASTING);
         }
-    }
-
-    /// A member has not understood a renewal. Returns whether that is news.
-    pub fn hear_refusal(&mut self, id: u64) -> bool {
-        let refuse = |member: &mut Member| {
-            std::mem::replace(&mut member.version, Version::Earlier) != Version::Earlier
-        };
-        self.members.get_mut(&id).is_some_and(refuse)
-    }
-
-    /// A member has not answered. The others need not wait for it, since an earlier version
-    /// releases nothing early either.
-    pub fn hear_nothing(&mut self, id: u64) {
-        if let Some(member) =
-            self.members.get_mut(&id).filter(|member| member.version == Version::Unknown)
-        {
-            member.version = Version::Current;
-        }
-    }
-
-    /// Whether no member is known or suspected to run an earlier version.
-    pub fn has_one_version(&self) -> bool {
-        self.members.values().all(|member| member.version == Version::Current)
     }
 
     pub fn echo(&self, id: u64) -> Option<Echo> {
@@ -171,7 +135,7 @@ impl Lease {
             ends.sort_unstable_by(|a, b| b.cmp(a));
             ends.get(set.len() / 2).copied().unwrap_or_default()
         };
-        voters.iter().map(of_majority).min().filter(|_| self.has_one_version()).unwrap_or_default()
+        voters.iter().map(of_majority).min().unwrap_or_default()
     }
 
     /// How long new entries should be held: until they are committed, and until the next statement
@@ -201,7 +165,7 @@ impl Lease {
         voters: &[BTreeSet<u64>],
         now: Duration,
     ) -> Duration {
-        let round_trip = self.to_majority(leader, voters, now).filter(|_| self.has_one_version());
+        let round_trip = self.to_majority(leader, voters, now);
         let responding = self.members.values().filter(|member| member.responds(now));
         let pause = responding.map(|member| member.pause(now)).max().unwrap_or_default();
         let renewed_after = RENEW_EVERY + pause;
@@ -317,22 +281,4 @@ mod tests {
         assert_eq!(lease.pause(3, now), PAUSE_MAX);
     }
 
-    #[test]
-    fn a_member_of_an_earlier_version_ends_the_lease_until_it_has_promised() {
-        let (mut lease, voters) = (lease([0; 3]), sets(&[&[1, 2, 3]]));
-        let is_used = |lease: &Lease| {
-            [lease.end(1, &voters), lease.promise_for(ms(60), 1, &voters, NOW)]
-                .map(|time| time > ms(0))
-        };
-        lease.hear_refusal(4);
-        lease.hear_nothing(4);
-        assert_eq!(is_used(&lease), [false; 2]);
-        answer(&mut lease, 4, 200, 0, NOW);
-        assert_eq!(is_used(&lease), [true; 2]);
-
-        lease.set_members([(2, true), (5, true)].into());
-        assert_eq!(is_used(&lease), [false; 2], "the version of a new member is unknown");
-        lease.hear_nothing(5);
-        assert_eq!(is_used(&lease), [true; 2]);
-    }
 }

@@ -12,7 +12,7 @@
 //!
 //! A member learns that an entry is committed only from the leader, or with a report of the leader.
 //! The leader gives both only with the time of the release, or after it. So a member that has
-//! restarted, or runs an earlier version, releases nothing early.
+//! restarted releases nothing early.
 //!
 //! Clocks decide only when entries are released, and what reads return. What is committed, and in
 //! which order, is left to Raft. docs/internals/log.md has the argument.
