@@ -32,7 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly
 /// later.
-const DISTANT: Duration = Duration::from_millis(2);
+const ROUND_TRIP_MIN: Duration = Duration::from_millis(2);
 
 /// See the top of this file.
 pub(crate) struct Commits {
@@ -90,7 +90,7 @@ impl Commits {
     pub fn hear(&self, node: u64, report: Flushed) {
         let mut reports = self.reports();
         reports.flushed.insert(node, report);
-        self.judge(reports);
+        self.recompute(reports);
     }
 
     /// The statements of the leader have said more, or the time of an entry has come.
@@ -98,7 +98,7 @@ impl Commits {
         let mut reports = self.reports();
         if reports.released.replace(released) != Some(released) {
             reports.flushed.insert(released.flushed.vote.leader_id.node_id, released.flushed);
-            self.judge(reports);
+            self.recompute(reports);
         }
     }
 
@@ -106,21 +106,21 @@ impl Commits {
         self.reports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn judge(&self, reports: MutexGuard<'_, Reports>) {
+    fn recompute(&self, reports: MutexGuard<'_, Reports>) {
         let me = self.group.id();
         let Some(own @ Flushed { vote, last: Some(last) }) = reports.flushed.get(&me).copied()
         else {
             return;
         };
-        let mut judged = self
+        let mut index = self
             .store
             .with_voters(last, |since, voters| chosen(me, &reports.flushed, since, voters));
         if let Some(released) = reports.released.filter(|released| released.flushed.vote == vote) {
-            judged =
-                judged.min(released.may_release).max(released.by_leader.min(own.of_leader(&vote)));
+            index =
+                index.min(released.may_release).max(released.by_leader.min(own.of_leader(&vote)));
         }
         drop(reports);
-        self.raise(judged);
+        self.raise(index);
     }
 
     fn raise(&self, index: Option<u64>) {
@@ -148,7 +148,8 @@ impl Commits {
 /// Follows what this node flushes, and what the leader reports as committed.
 pub(crate) async fn follow(commits: Arc<Commits>) {
     let raft = &commits.group.raft;
-    let (mut flushed, mut committed) = (raft.watch_log_progress(), commits.store.watch_committed());
+    let mut flushed = raft.watch_log_progress();
+    let mut committed = commits.store.watch_committed();
     let mut decided = raft.watch_commit_progress();
     loop {
         if let Some(point) = flushed.get() {
@@ -193,31 +194,31 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
 
 /// Tells the other members what this node flushes, as long as it votes. The leader hears it from
 /// openraft.
-pub(crate) async fn tell(group: Group, network: Network) {
+pub(crate) async fn report_flushes(group: Group, network: Network) {
     let mut changes = group.changes();
-    let mut told: BTreeMap<u64, Task> = BTreeMap::new();
+    let mut reporters: BTreeMap<u64, Task> = BTreeMap::new();
     loop {
         let members: BTreeMap<u64, LogNode> = {
             let metrics = changes.current();
             let membership = metrics.membership_config.membership();
-            let votes = membership.voter_ids().any(|id| id == metrics.id);
+            let is_voter = membership.voter_ids().any(|id| id == metrics.id);
             let listens =
-                |id: &u64| votes && *id != metrics.id && metrics.current_leader != Some(*id);
+                |id: &u64| is_voter && *id != metrics.id && metrics.current_leader != Some(*id);
             membership
                 .nodes()
                 .filter(|(id, _)| listens(id))
                 .map(|(id, node)| (*id, node.clone()))
                 .collect()
         };
-        told.retain(|id, _| members.contains_key(id));
+        reporters.retain(|id, _| members.contains_key(id));
         for (id, node) in members {
-            let tell = || {
+            let start = || {
                 group
                     .env
                     .tasks()
-                    .serve("log.flushed", tell_one(group.clone(), network.clone(), id, node))
+                    .serve("log.flushed", keep_reporting(group.clone(), network.clone(), id, node))
             };
-            told.entry(id).or_insert_with(tell);
+            reporters.entry(id).or_insert_with(start);
         }
         if changes.changed().await.is_err() {
             return;
@@ -225,16 +226,16 @@ pub(crate) async fn tell(group: Group, network: Network) {
     }
 }
 
-async fn tell_one(group: Group, network: Network, id: u64, node: LogNode) {
+async fn keep_reporting(group: Group, network: Network, id: u64, node: LogNode) {
     loop {
-        if let Err(e) = tell_on_one_stream(&group, &network, id, &node.node).await {
+        if let Err(e) = report_on_one_stream(&group, &network, id, &node.node).await {
             tracing::debug!("{node} was not told what is flushed: {e}");
         }
         group.env.sleep(RETRY_AFTER).await;
     }
 }
 
-async fn tell_on_one_stream(
+async fn report_on_one_stream(
     group: &Group,
     network: &Network,
     id: u64,
@@ -247,7 +248,7 @@ async fn tell_on_one_stream(
         .call(&RaftHeartbeat { envelope: network.envelope(node, id), body }, CallOptions::default())
         .await?;
     loop {
-        if peer.rtt() < DISTANT && !peer.is_closed() {
+        if peer.rtt() < ROUND_TRIP_MIN && !peer.is_closed() {
             group.env.sleep(RETRY_AFTER).await;
             continue;
         }

@@ -63,7 +63,7 @@ pub struct Demand {
 
 /// A datacenter where the leader would serve much better than here.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Better {
+pub(crate) struct BetterDatacenter {
     pub datacenter: Name,
     /// The mean time of a request with the leader there.
     pub there: Duration,
@@ -71,7 +71,7 @@ pub(crate) struct Better {
 }
 
 /// The newest conclusion of this leader.
-pub(crate) type Demands = Watched<Option<Better>>;
+pub(crate) type Demands = Watched<Option<BetterDatacenter>>;
 
 /// The reports of the members that have answered at one time.
 type Sample = BTreeMap<Name, Demand>;
@@ -104,7 +104,7 @@ pub(crate) async fn run(
         };
         let others = Vec::from_iter(group.other_voters().into_values());
         let may_lead = |voter: &LogNode| !layout.witnesses.contains(&voter.datacenter);
-        let found = better_place(samples.make_contiguous(), &me, &others, may_lead);
+        let found = better_datacenter(samples.make_contiguous(), &me, &others, may_lead);
         better.update(|better| *better = found);
     }
 }
@@ -131,12 +131,12 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
 
 /// Returns a datacenter where the leader would serve much better, if there is one. Returns none
 /// also if the samples span less than a minute, or if a voter has not reported in all of them.
-fn better_place(
+fn better_datacenter(
     samples: &[Sample],
     leader: &LogNode,
     others: &[LogNode],
     may_lead: impl Fn(&LogNode) -> bool,
-) -> Option<Better> {
+) -> Option<BetterDatacenter> {
     let voters = Vec::from_iter(others.iter().chain([leader]));
     let has_all_voters =
         |sample: &Sample| voters.iter().all(|voter| sample.contains_key(&voter.node));
@@ -154,34 +154,34 @@ fn better_place(
             .map(|report| (report.0, since_oldest(report)))
             .filter(|(_, requests)| *requests > 0),
     );
-    let all: u64 = load.iter().map(|(_, requests)| requests).sum();
-    if all < REQUESTS_MIN {
+    let total: u64 = load.iter().map(|(_, requests)| requests).sum();
+    if total < REQUESTS_MIN {
         return None;
     }
 
-    let mean_with = |leader: &LogNode| {
+    let mean_latency_with = |leader: &LogNode| {
         let mut to_voters = voters
             .iter()
             .map(|voter| round_trip(samples, &leader.node, &voter.node))
             .collect::<Option<Vec<_>>>()?;
         to_voters.sort_unstable();
         let to_majority = to_voters[voters.len() / 2];
-        let share = |(node, requests): &(&Name, u64)| {
+        let weighted_latency = |(node, requests): &(&Name, u64)| {
             Some(
                 round_trip(samples, node, &leader.node)?
                     .max(to_majority)
-                    .mul_f64(*requests as f64 / all as f64),
+                    .mul_f64(*requests as f64 / total as f64),
             )
         };
-        load.iter().map(share).sum::<Option<Duration>>()
+        load.iter().map(weighted_latency).sum::<Option<Duration>>()
     };
-    let here = mean_with(leader)?;
+    let here = mean_latency_with(leader)?;
     let elsewhere =
         others.iter().filter(|voter| may_lead(voter) && voter.datacenter != leader.datacenter);
     let (there, datacenter) =
-        elsewhere.filter_map(|voter| Some((mean_with(voter)?, &voter.datacenter))).min()?;
+        elsewhere.filter_map(|voter| Some((mean_latency_with(voter)?, &voter.datacenter))).min()?;
     let is_worth_it = here.saturating_sub(there) >= (here / SAVED_ONE_IN).max(SAVED_MIN);
-    is_worth_it.then(|| Better { datacenter: datacenter.clone(), there, here })
+    is_worth_it.then(|| BetterDatacenter { datacenter: datacenter.clone(), there, here })
 }
 
 /// The shortest one that either node has reported: queues come and go, and distances stay.
@@ -205,22 +205,27 @@ mod tests {
     use super::*;
     use crate::tests::name;
 
-    const PLACES: [&str; 3] = ["va", "or", "ie"];
+    const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
     /// Where a leader moves if the datacenters send so many requests in each ten seconds.
     fn moves(leader: &str, requests: [u64; 3], round_trips_ms: [[u32; 3]; 3]) -> Option<String> {
         let demand = |time: u64, at: usize| {
-            let round_trip =
-                |(place, ms): (&str, u32)| RoundTrip { node: name(place), micros: ms * 1000 };
-            let round_trips = PLACES.into_iter().zip(round_trips_ms[at]).map(round_trip).collect();
-            (name(PLACES[at]), Demand { requests: time * requests[at], round_trips })
+            let round_trip = |(datacenter, ms): (&str, u32)| RoundTrip {
+                node: name(datacenter),
+                micros: ms * 1000,
+            };
+            let round_trips =
+                DATACENTERS.into_iter().zip(round_trips_ms[at]).map(round_trip).collect();
+            (name(DATACENTERS[at]), Demand { requests: time * requests[at], round_trips })
         };
         let samples = Vec::from_iter(
             (0..SAMPLES as u64).map(|time| (0..3).map(|at| demand(time, at)).collect()),
         );
-        let node = |place| LogNode { node: name(place), datacenter: name(place) };
-        let others = Vec::from_iter(PLACES.into_iter().filter(|place| *place != leader).map(node));
-        better_place(&samples, &node(leader), &others, |_| true)
+        let node = |datacenter| LogNode { node: name(datacenter), datacenter: name(datacenter) };
+        let others = Vec::from_iter(
+            DATACENTERS.into_iter().filter(|datacenter| *datacenter != leader).map(node),
+        );
+        better_datacenter(&samples, &node(leader), &others, |_| true)
             .map(|better| better.datacenter.to_string())
     }
 
@@ -243,6 +248,10 @@ mod tests {
                 "{leader} with {requests:?}"
             );
         }
-        assert_eq!(moves("ie", [10, 10, 10], [[0, 1, 1], [1, 0, 3], [1, 3, 0]]), None, "one site");
+        assert_eq!(
+            moves("ie", [10, 10, 10], [[0, 1, 1], [1, 0, 3], [1, 3, 0]]),
+            None,
+            "one datacenter"
+        );
     }
 }

@@ -18,8 +18,8 @@ pub(crate) async fn run(
     store: LogStore,
     superseded: Arc<Superseded>,
 ) {
-    let (env, options) = (&group.env, &group.options);
-    let mut heard = leadership.messages();
+    let Group { env, options, .. } = &group;
+    let mut heard = leadership.watch_last_heard();
     loop {
         let last = *heard.borrow_and_update();
         // No leader was heard since the start: openraft's own timer decides.
@@ -45,10 +45,10 @@ pub(crate) async fn run(
         }
         tracing::info!("leader not responding: starting an election");
         loop {
-            let running =
+            let is_candidate =
                 group.raft.server_metrics().borrow_watched().state == ServerState::Candidate;
             let may_lead = superseded.check().is_ok() && !abstains(&group, &store, &leadership);
-            if !running && may_lead && group.raft.trigger().elect(true).await.is_err() {
+            if !is_candidate && may_lead && group.raft.trigger().elect(true).await.is_err() {
                 return;
             }
             // Members that heard the leader recently refuse their votes for a while. Retry only

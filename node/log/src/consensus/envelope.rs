@@ -78,8 +78,11 @@ pub(super) fn check(
         return Err(Misdirected::Target { meant: envelope.to.clone(), me: me.node.clone() });
     }
     if envelope.to_raft_id != me.raft_id {
-        let (node, meant) = (me.node.clone(), envelope.to_raft_id);
-        return Err(Misdirected::TargetId { node, meant, now: me.raft_id });
+        return Err(Misdirected::TargetId {
+            node: me.node.clone(),
+            meant: envelope.to_raft_id,
+            now: me.raft_id,
+        });
     }
     // An unknown Raft id passes: its node may have become a member without our knowing yet. The
     // certificate proves its name.
@@ -87,8 +90,11 @@ pub(super) fn check(
     if let Some((raft_id, member)) = member
         && member.node != envelope.from
     {
-        let (member, claimed) = (member.node.clone(), envelope.from.clone());
-        return Err(Misdirected::SenderId { raft_id: *raft_id, member, claimed });
+        return Err(Misdirected::SenderId {
+            raft_id: *raft_id,
+            member: member.node.clone(),
+            claimed: envelope.from.clone(),
+        });
     }
     match (envelope.epoch, me.epoch) {
         (Some(_), None) => Ok(()),
@@ -106,8 +112,12 @@ mod tests {
     use beam_wire::identity::Role;
 
     fn certified(node: &str) -> Identity {
-        let (cluster, datacenter) = (name("beam"), name("va"));
-        Identity::Node { cluster, datacenter, node: name(node), roles: vec![Role::Log] }
+        Identity::Node {
+            cluster: name("beam"),
+            datacenter: name("va"),
+            node: name(node),
+            roles: vec![Role::Log],
+        }
     }
 
     /// How node `a` judges a valid message of `b` after `change`.

@@ -32,8 +32,8 @@ impl FirstCopies {
         }
         match copies.binary_search_by_key(&origin.sequence, |(sequence, _)| *sequence) {
             Ok(found) => copies[found].1,
-            Err(place) => {
-                copies.insert(place, (origin.sequence, at));
+            Err(slot) => {
+                copies.insert(slot, (origin.sequence, at));
                 at
             }
         }

@@ -5,7 +5,7 @@
 //! leader wants to hand over to it.
 
 use super::group::names;
-use super::lost_leaders::LostLeaders;
+use super::penalty::Penalty;
 use beam_wire::{Complaint, Name, Problem};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -16,11 +16,11 @@ pub(crate) struct Fitness {
     /// Set from a step down until a probe of that size passes.
     pub slow_links: Option<SlowLinks>,
     /// What this leader reports while its entries do not commit.
-    pub stall: Option<String>,
+    pub stall_warning: Option<String>,
     /// Until then, it has not passed the examination of a stalled leader. It may share that
     /// leader's links, and have the newest log.
-    pub doubted_until: Option<Instant>,
-    hangs: LostLeaders,
+    pub abstain_until: Option<Instant>,
+    disk_hangs: Penalty,
     last_hang: Option<Instant>,
 }
 
@@ -34,21 +34,21 @@ pub(crate) struct SlowLinks {
 impl Fitness {
     /// The disk has begun to hang.
     pub fn note_hang(&mut self, now: Instant) {
-        self.hangs.lost(0, now);
+        self.disk_hangs.record(now);
         self.last_hang = Some(now);
     }
 
     /// Whether this voter should leave an election to others.
     pub fn has_bad_links(&self, now: Instant) -> bool {
-        self.slow_links.is_some() || self.doubted_until.is_some_and(|until| now < until)
+        self.slow_links.is_some() || self.abstain_until.is_some_and(|until| now < until)
     }
 
     /// Whether leadership may return to this voter. After its first hang it waits for `stable_for`,
     /// and then for longer each time.
     pub fn may_take_over(&self, now: Instant, stable_for: Duration) -> bool {
-        let has_rested =
-            self.last_hang.is_none_or(|at| now >= at + self.hangs.wait(0, now, stable_for));
-        has_rested && self.slow_links.is_none()
+        let has_waited =
+            self.last_hang.is_none_or(|at| now >= at + self.disk_hangs.wait(now, stable_for));
+        has_waited && self.slow_links.is_none()
     }
 
     /// What the operator must know.
@@ -62,7 +62,7 @@ impl Fitness {
                 probe_bytes >> 10
             )
         };
-        let stalled = || Some(Complaint::new(Problem::StalledLeader, self.stall.clone()?));
+        let stalled = || Some(Complaint::new(Problem::StalledLeader, self.stall_warning.clone()?));
         self.slow_links.as_ref().map(stepped_down).map(Complaint::plain).or_else(stalled)
     }
 }

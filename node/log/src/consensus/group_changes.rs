@@ -57,13 +57,12 @@ mod tests {
     async fn a_message_of_the_leader_is_no_change() {
         let RaftMetrics { id, vote, state, membership_config, committed_membership_config, .. } =
             RaftMetrics::<LogTypes>::new_initial(1);
-        let (current_leader, last_leader_contact) = (None, None);
         let first = Metrics {
             id,
             vote,
             state,
-            current_leader,
-            last_leader_contact,
+            current_leader: None,
+            last_leader_contact: None,
             membership_config,
             committed_membership_config,
         };

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the disk is looked at. Clients of an old leader wait this much longer for the new one.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(
     group: Group,
@@ -29,7 +29,7 @@ pub(crate) async fn run(
 ) {
     let mut hung = false;
     loop {
-        group.env.sleep(LOOK_EVERY).await;
+        group.env.sleep(POLL_EVERY).await;
         let hangs = store.hangs();
         match (std::mem::replace(&mut hung, hangs), warning(&store)) {
             (false, Some(warning)) => {
@@ -41,7 +41,7 @@ pub(crate) async fn run(
         }
         // The clients of a single voter have nowhere else to go.
         let is_stuck = hangs && store.is_awaited() && !group.other_voters().is_empty();
-        leadership.set_stuck(is_stuck);
+        leadership.set_disk_stuck(is_stuck);
         outage.set_hangs(is_stuck);
     }
 }

@@ -12,12 +12,12 @@
 //! ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
 //! links.
 
-use super::demand::{Better, Demands};
+use super::demand::{BetterDatacenter, Demands};
 use super::group::Group;
 use super::leadership::Leadership;
-use super::link_probe::{Examination, examine};
-use super::lost_leaders::LostLeaders;
+use super::link_probe::{FitnessCheck, check_fitness};
 use super::network::{Network, QUICK};
+use super::penalty::LostLeaders;
 use super::transfer::Transfers;
 use super::voter_reports::VoterReports;
 use crate::info::info;
@@ -64,7 +64,7 @@ struct Rules<'a> {
     drained: &'a BTreeSet<Name>,
     witnesses: &'a BTreeSet<Name>,
     /// Whether the leader's disk is full, hangs, or has damaged entries.
-    full: bool,
+    has_disk_problem: bool,
     stable_for: Duration,
     lost: &'a LostLeaders,
 }
@@ -72,16 +72,18 @@ struct Rules<'a> {
 impl Rules<'_> {
     /// Whether any other place is better than this one.
     fn must_leave(&self) -> bool {
-        self.full || self.drained.contains(self.here) || self.witnesses.contains(self.here)
+        self.has_disk_problem
+            || self.drained.contains(self.here)
+            || self.witnesses.contains(self.here)
     }
 
     /// Why the leader moves, if it does.
-    fn reason(&self, better: Option<&Better>) -> String {
+    fn reason(&self, better: Option<&BetterDatacenter>) -> String {
         match better {
-            _ if self.full => "its disk is full, hangs, or is damaged".into(),
+            _ if self.has_disk_problem => "its disk is full, hangs, or is damaged".into(),
             _ if self.drained.contains(self.here) => "its datacenter is drained".into(),
             _ if self.witnesses.contains(self.here) => "its datacenter is a witness".into(),
-            Some(Better { there, here, .. }) => {
+            Some(BetterDatacenter { there, here, .. }) => {
                 format!(
                     "requests take {} ms with the leader there, and {} ms now",
                     there.as_millis(),
@@ -117,7 +119,7 @@ impl Placement {
                 voter.id,
             )
         };
-        let chosen = if rules.full || rules.drained.contains(rules.here) {
+        let chosen = if rules.has_disk_problem || rules.drained.contains(rules.here) {
             healthy.min_by_key(rank)
         } else if rules.witnesses.contains(rules.here) {
             healthy.filter(|(voter, _)| !is_witness(voter)).min_by_key(rank)
@@ -186,33 +188,31 @@ impl LeaderPlacement {
                 if layout.preferred.is_some() { None } else { self.demands.read(Option::clone) };
             let preferred =
                 layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
-            let (here, witnesses) = (&group.options.datacenter, &layout.witnesses);
-            let full = store.is_full() || store.hangs() || store.damage().is_some();
-            let stable_for = group.options.stable_for;
-            let (now, others) = (group.env.now(), self.others());
-            others
-                .iter()
-                .filter(|voter| !voter.healthy)
-                .for_each(|voter| lost.unhealthy(voter.id, now));
+            let has_disk_problem = store.is_full() || store.hangs() || store.damage().is_some();
+            let now = group.env.now();
+            let others = self.others();
+            for voter in others.iter().filter(|voter| !voter.healthy) {
+                lost.unhealthy(voter.id, now);
+            }
             let rules = Rules {
-                here,
+                here: &group.options.datacenter,
                 preferred,
                 drained: &drained,
-                witnesses,
-                full,
-                stable_for,
+                witnesses: &layout.witnesses,
+                has_disk_problem,
+                stable_for: group.options.stable_for,
                 lost: &lost,
             };
             if let Some(to) = placement.choose(now, &rules, &others) {
                 let reason = rules.reason(better.as_ref());
-                let is_ordered = rules.must_leave() || layout.preferred.is_some();
+                let is_mandatory = rules.must_leave() || layout.preferred.is_some();
                 let agrees = rules.must_leave() || self.agrees(to).await;
-                if !agrees || !(is_ordered || self.begin_move(to, &reason).await) {
+                if !agrees || !(is_mandatory || self.begin_move(to, &reason).await) {
                     placement.healthy_since.remove(&to);
                     continue;
                 }
-                if is_ordered {
-                    self.record_departure(to, &reason);
+                if is_mandatory {
+                    self.record_move(to, &reason);
                 }
                 match self.transfers.transfer(to).await {
                     Ok(()) => placement = Placement::default(),
@@ -224,35 +224,35 @@ impl LeaderPlacement {
 
     /// A pause does not keep a leader where it cannot work, nor from the datacenter that the
     /// topology prefers, so this is only recorded.
-    fn record_departure(&self, to: u64, reason: &str) {
+    fn record_move(&self, to: u64, reason: &str) {
         let Group { env, options, .. } = &self.group;
         let Some(voter) = self.group.other_voters().remove(&to) else { return };
         let action = Action::MoveLeader { to: voter.node };
-        let (remote, record) = (
-            self.remote.clone(),
-            Record::new(
-                Timestamp::from_unix(env.unix_time()),
-                options.node.clone(),
-                action,
-                reason,
-            ),
-        );
+        let remote = self.remote.clone();
+        let now = Timestamp::from_unix(env.unix_time());
+        let record = Record::new(now, options.node.clone(), action, reason);
         env.tasks().serve("log.record", async move { remote.record_repair(record).await }).detach();
     }
 
     /// Whether a voter finds itself fit to take over, and this node still leads.
     async fn agrees(&self, id: u64) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
-        let answer =
-            examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK)
-                .await;
+        let answer = check_fitness(
+            &self.group,
+            &self.network,
+            (id, &voter),
+            FitnessCheck::BeforeTransfer,
+            QUICK,
+        )
+        .await;
         matches!(answer, Ok(true)) && self.group.is_leader()
     }
 
     /// Whether a move is permitted, and this node still leads.
     async fn begin_move(&self, id: u64, reason: &str) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
-        let (me, action) = (&self.group.options.node, Action::MoveLeader { to: voter.node });
+        let me = &self.group.options.node;
+        let action = Action::MoveLeader { to: voter.node };
         self.remote.begin_repair(me, action, reason).await.is_ok() && self.group.is_leader()
     }
 
@@ -261,7 +261,8 @@ impl LeaderPlacement {
         let members = info(&self.group, &self.store).members;
         let metrics = self.group.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let (now, lease) = (self.group.env.now(), self.group.timers().election_max);
+        let now = self.group.env.now();
+        let lease = self.group.timers().election_max;
         // Members copy the log from the leader, so a damaged voter leads only in an emergency.
         let takes_damaged = self.store.is_full() || self.store.hangs();
         let others =
@@ -274,7 +275,7 @@ impl LeaderPlacement {
                 && check_member(&member, status.as_deref()).is_ok()
                 && (takes_damaged || !status.is_some_and(|status| status.is_damaged()))
                 && answered.is_some_and(|at| at.elapsed() < lease * 2)
-                && self.leadership.answers().is_steady(id, now, lease);
+                && self.leadership.acks().is_steady(id, now, lease);
             Voter { id, datacenter: member.datacenter, healthy }
         });
         voters.collect()
@@ -360,7 +361,7 @@ mod tests {
                         preferred: self.preferred.as_ref(),
                         drained: &self.drained,
                         witnesses: &self.witnesses,
-                        full: self.full,
+                        has_disk_problem: self.full,
                         stable_for: Duration::from_secs(5),
                         lost: &LostLeaders::default(),
                     };
@@ -377,17 +378,14 @@ mod tests {
     #[test]
     #[allow(clippy::disallowed_methods, reason = "any instant will do to count from")]
     fn stories() {
-        stories::run("src/consensus/leader_placement/stories", 4, || {
-            let (began, here) = (Instant::now(), name("va"));
-            Story {
-                began,
-                here,
-                preferred: None,
-                drained: BTreeSet::new(),
-                witnesses: BTreeSet::new(),
-                full: false,
-                placement: Placement::default(),
-            }
+        stories::run("src/consensus/leader_placement/stories", 4, || Story {
+            began: Instant::now(),
+            here: name("va"),
+            preferred: None,
+            drained: BTreeSet::new(),
+            witnesses: BTreeSet::new(),
+            full: false,
+            placement: Placement::default(),
         });
     }
 }

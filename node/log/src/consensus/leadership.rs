@@ -1,7 +1,7 @@
 //! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it
 //! has been leading itself.
 
-use super::answers::Answers;
+use super::acks::Acks;
 use super::fitness::Fitness;
 pub(crate) use super::pauses::Hearing;
 use super::pauses::Pauses;
@@ -21,35 +21,35 @@ pub(crate) struct Leadership {
     /// waiters in random order, which simulations could not reproduce.
     heard: watch::Sender<Option<Instant>>,
     pauses: Mutex<Pauses>,
-    answers: Mutex<Answers>,
+    acks: Mutex<Acks>,
     /// Since when this node leads.
-    since: Mutex<Option<Instant>>,
-    stepped_down: AtomicBool,
+    leading_since: Mutex<Option<Instant>>,
+    quorum_lost: AtomicBool,
     /// Whether openraft waits for a disk that hangs.
-    stuck: AtomicBool,
+    disk_stuck: AtomicBool,
     /// Whether it has stepped down for a [stall](super::stall).
-    resigned: AtomicBool,
+    links_slow: AtomicBool,
     /// Whether a follower has reported that its proposals get no answer.
-    complaint: AtomicBool,
+    stall_reported: AtomicBool,
     fitness: Mutex<Fitness>,
 }
 
 impl Leadership {
     /// `pause_max` is how long a leader may be silent in any case.
     pub fn new(env: Env, pause_max: Duration) -> Self {
-        let (started, heard) = (env.now(), watch::Sender::new(None));
+        let started = env.now();
         let pauses = Mutex::new(Pauses::new(started, pause_max));
         Self {
             env,
             started,
-            heard,
+            heard: watch::Sender::new(None),
             pauses,
-            answers: Mutex::default(),
-            since: Mutex::default(),
-            stepped_down: AtomicBool::new(false),
-            stuck: AtomicBool::new(false),
-            resigned: AtomicBool::new(false),
-            complaint: AtomicBool::new(false),
+            acks: Mutex::default(),
+            leading_since: Mutex::default(),
+            quorum_lost: AtomicBool::new(false),
+            disk_stuck: AtomicBool::new(false),
+            links_slow: AtomicBool::new(false),
+            stall_reported: AtomicBool::new(false),
             fitness: Mutex::default(),
         }
     }
@@ -62,7 +62,7 @@ impl Leadership {
     /// A message has just arrived from the leader of this vote.
     pub fn heard_leader(&self, vote: &Vote) {
         let now = self.env.now();
-        self.pauses().end(vote, now);
+        self.pauses().record_message(vote, now);
         self.heard.send_replace(Some(now));
     }
 
@@ -79,8 +79,8 @@ impl Leadership {
     }
 
     /// When the members were last heard, while this node leads.
-    pub fn answers(&self) -> MutexGuard<'_, Answers> {
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn acks(&self) -> MutexGuard<'_, Acks> {
+        self.acks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The longest time between two messages of the same leader that is remembered: see
@@ -104,56 +104,56 @@ impl Leadership {
     }
 
     /// Signals each message of a leader.
-    pub fn messages(&self) -> watch::Receiver<Option<Instant>> {
+    pub fn watch_last_heard(&self) -> watch::Receiver<Option<Instant>> {
         self.heard.subscribe()
     }
 
     pub fn set_leading(&self, leads: bool) {
-        let mut since = self.since();
+        let mut since = self.leading_since();
         *since = if leads { since.or(Some(self.env.now())) } else { None };
     }
 
     /// How long this node has been leading.
     pub fn leading_for(&self) -> Duration {
-        let since = *self.since();
+        let since = *self.leading_since();
         since.map_or(Duration::ZERO, |since| self.env.now().duration_since(since))
     }
 
-    fn since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.since.lock().unwrap_or_else(PoisonError::into_inner)
+    fn leading_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.leading_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`],
     /// [`super::hung_disk`] and [`super::stall`].
     pub fn has_stepped_down(&self) -> bool {
-        [&self.stepped_down, &self.stuck, &self.resigned]
+        [&self.quorum_lost, &self.disk_stuck, &self.links_slow]
             .iter()
             .any(|flag| flag.load(Ordering::Relaxed))
     }
 
-    pub fn set_resigned(&self, resigned: bool) {
-        self.resigned.store(resigned, Ordering::Relaxed);
+    pub fn set_links_slow(&self, links_slow: bool) {
+        self.links_slow.store(links_slow, Ordering::Relaxed);
     }
 
     /// A follower's proposals get no answer.
-    pub fn hear_complaint(&self) {
-        self.complaint.store(true, Ordering::Relaxed);
+    pub fn record_stall_report(&self) {
+        self.stall_reported.store(true, Ordering::Relaxed);
     }
 
     /// Whether that was reported since the last call.
-    pub fn take_complaint(&self) -> bool {
-        self.complaint.swap(false, Ordering::Relaxed)
+    pub fn take_stall_report(&self) -> bool {
+        self.stall_reported.swap(false, Ordering::Relaxed)
     }
 
     pub fn fitness(&self) -> MutexGuard<'_, Fitness> {
         self.fitness.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn set_stuck(&self, stuck: bool) {
-        self.stuck.store(stuck, Ordering::Relaxed);
+    pub fn set_disk_stuck(&self, disk_stuck: bool) {
+        self.disk_stuck.store(disk_stuck, Ordering::Relaxed);
     }
 
-    pub fn set_stepped_down(&self, stepped_down: bool) {
-        self.stepped_down.store(stepped_down, Ordering::Relaxed);
+    pub fn set_quorum_lost(&self, quorum_lost: bool) {
+        self.quorum_lost.store(quorum_lost, Ordering::Relaxed);
     }
 }

@@ -33,13 +33,13 @@ const ROUND_TRIPS: u32 = 4;
 /// The queue of a sick link must not prolong its own probe.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(200);
 
-static FILLING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
+static PADDING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
 
 /// A leader asks a voter whether it would be a sound leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Examination {
+pub enum FitnessCheck {
     /// The leader commits nothing. Probes of this size must pass to a majority without it.
-    InPlaceOfSender { bytes: u32 },
+    ReplaceStalledLeader { bytes: u32 },
     /// The leader is about to hand over to the voter, for no other reason than its preferred
     /// datacenter.
     BeforeTransfer,
@@ -92,7 +92,7 @@ async fn probe(network: &Network, id: u64, node: &Name, bytes: u32) -> Result<()
     let (mut items, mut replies) = peer.call(&open, CallOptions::default()).await?.split();
     let sending = async {
         for _ in 0..bytes.min(BYTES_MAX).div_ceil(BYTES_MIN) {
-            items.send(&filling()).await?;
+            items.send(&padding()).await?;
         }
         items.finish().await
     };
@@ -103,24 +103,24 @@ async fn probe(network: &Network, id: u64, node: &Name, bytes: u32) -> Result<()
 }
 
 /// Serves a probe.
-pub(super) async fn answer(mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+pub(super) async fn serve(mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
     while call.item().await?.is_some() {}
-    call.reply(&filling()).await
+    call.reply(&padding()).await
 }
 
-fn filling() -> RaftBytes {
-    RaftBytes(Bytes::from_static(&FILLING))
+fn padding() -> RaftBytes {
+    RaftBytes(Bytes::from_static(&PADDING))
 }
 
 /// Asks a voter whether it would be a sound leader.
-pub(super) async fn examine(
+pub(super) async fn check_fitness(
     group: &Group,
     network: &Network,
     (id, voter): (u64, &LogNode),
-    examination: Examination,
+    check: FitnessCheck,
     lane: Lane,
 ) -> Result<bool, CallError> {
-    let body = encode(&HeartbeatBody::Examine(examination));
+    let body = encode(&HeartbeatBody::CheckFitness(check));
     let call = RaftHeartbeat { envelope: network.envelope(&voter.node, id), body };
     let deadline = group.env.now() + time_limit(group) + group.timers().election_max;
     let asking = async { network.peer(&voter.node, lane).await?.ask(&call, deadline).await };

@@ -5,8 +5,8 @@
 //! Variants are only ever added at the end, and sent only to nodes that know them.
 //! `tests/compat/raft/messages.txt` has a sample of each.
 
-use super::link_probe::Examination;
-use super::succession::Missed;
+use super::failover::Missed;
+use super::link_probe::FitnessCheck;
 use crate::local_reads::messages::Renewal;
 use crate::storage::format::raft_state::{StoredConfig, StoredLogId, StoredMembers, StoredVote};
 use crate::types::{Entry, LogCommand, LogId, LogTypes, SnapshotData, SnapshotMeta, Vote};
@@ -80,7 +80,7 @@ pub enum HeartbeatBody {
     Probe,
     /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound
     /// leader.
-    Examine(Examination),
+    CheckFitness(FitnessCheck),
     /// The answer is the load and the round trips of the receiver ([`super::demand::Demand`]).
     Demand,
     /// The answer is a [`Promise`](crate::local_reads::messages::Promise).
@@ -192,7 +192,7 @@ pub enum VoteBody {
     Vote(Candidacy),
     PreVote(Candidacy),
     /// As `Vote`, from a successor that a majority has agreed on ([`super::succession`]).
-    Succession(Candidacy),
+    Failover(Candidacy),
 }
 
 /// A candidate asks for a vote.

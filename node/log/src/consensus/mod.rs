@@ -1,31 +1,33 @@
 //! Raft: openraft with this node's storage, network, clock and tasks, and what keeps a healthy
 //! leader in place.
 
-mod answers;
+mod acks;
 pub(crate) mod bootstrap;
 pub(crate) mod chosen;
 pub(crate) mod commits;
+pub(crate) mod confirmations;
 pub(crate) mod connections;
 pub(crate) mod demand;
 pub(crate) mod election;
 pub(crate) mod envelope;
+pub(crate) mod failover;
 mod first_copies;
 pub(crate) mod fitness;
 pub(crate) mod group;
 pub(crate) mod group_changes;
-pub(crate) mod heartbeat;
 pub(crate) mod hung_disk;
+pub(crate) mod keepalives;
 pub(crate) mod layout;
 pub(crate) mod leader_placement;
 pub(crate) mod leadership;
 pub(crate) mod link_probe;
-mod lost_leaders;
 pub(crate) mod machine;
 pub(crate) mod messages;
 pub(crate) mod network;
 mod old_data;
 pub mod options;
 mod pauses;
+mod penalty;
 pub(crate) mod quorum;
 pub(crate) mod raft_clock;
 pub(crate) mod read_index;
@@ -34,9 +36,7 @@ pub(crate) mod round_trips;
 pub(crate) mod search;
 pub(crate) mod stall;
 pub(crate) mod step_down;
-pub(crate) mod succession;
 pub mod timers;
 pub(crate) mod transfer;
 pub(crate) mod tuning;
 pub(crate) mod voter_reports;
-pub(crate) mod votes;

@@ -10,6 +10,7 @@
 //! reported: where its log ended when it voted ([`search`]), and that it followed this leader a
 //! moment ago ([`Client::has_accepted`]).
 
+use super::confirmations::Confirmations;
 use super::envelope::{Misdirected, Receiver, check};
 use super::messages::{
     Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody,
@@ -17,7 +18,6 @@ use super::messages::{
 };
 use super::raft_clock;
 use super::search;
-use super::votes::Accepted;
 use crate::local_reads::hold::Hold;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
@@ -61,10 +61,10 @@ const BACKOFF: [Duration; 3] =
 
 /// A member may take this many heartbeats to answer one, about as long as a lease. openraft waits
 /// for one heartbeat only.
-const LATE_HEARTBEATS: u32 = 3;
+const ANSWER_WITHIN_HEARTBEATS: u32 = 3;
 
 /// How often a new leader checks whether the vote of a far voter has arrived.
-const ANSWER_PAUSE: Duration = Duration::from_millis(5);
+const POLL_VOTE_EVERY: Duration = Duration::from_millis(5);
 
 /// The lane of votes and heartbeats, which must not queue behind the entries for a slow follower.
 pub const QUICK: Lane = Lane::Calls;
@@ -89,25 +89,25 @@ struct Shared {
     refused: Mutex<BTreeMap<Name, Misdirected>>,
     /// Whether this node stands for election as the successor of a silent leader, and not because
     /// that hands over.
-    succeeds: AtomicBool,
+    is_failover: AtomicBool,
     /// Whether this leader sends no entries and no heartbeats, so that the others replace it.
     is_muted: AtomicBool,
     /// By Raft id, the voters that are asked for their vote now.
-    asked: Mutex<BTreeMap<u64, Vote>>,
+    pending_votes: Mutex<BTreeMap<u64, Vote>>,
     /// By Raft id, the newest vote of each voter for this node.
-    voters: Mutex<BTreeMap<u64, Voted>>,
+    granted_votes: Mutex<BTreeMap<u64, GrantedVote>>,
     /// The votes that prove that this node leads.
-    accepted: Mutex<Accepted>,
+    confirmations: Mutex<Confirmations>,
 }
 
 /// A vote for this node.
 #[derive(Clone, Copy)]
-struct Voted {
+struct GrantedVote {
     vote: Vote,
     /// Where the log of the voter ended then.
     last: Option<LogId>,
     /// The number of linearizable reads before the voter was asked.
-    reads: u64,
+    read_count: u64,
     /// Whether replication may have changed that log since.
     is_outdated: bool,
 }
@@ -122,8 +122,6 @@ impl Network {
         store: LogStore,
         lineage: Watch<Option<Lineage>>,
     ) -> Self {
-        let (refused, asked, voters, accepted) = Default::default();
-        let succeeds = AtomicBool::new(false);
         let witness = Witness::new(env.clone(), store.clone());
         let shared = Shared {
             hold: Arc::new(Hold::new(&env)),
@@ -135,12 +133,12 @@ impl Network {
             store,
             lineage,
             witness,
-            refused,
-            succeeds,
+            refused: Mutex::default(),
+            is_failover: AtomicBool::new(false),
             is_muted: AtomicBool::new(false),
-            asked,
-            voters,
-            accepted,
+            pending_votes: Mutex::default(),
+            granted_votes: Mutex::default(),
+            confirmations: Mutex::default(),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -246,8 +244,8 @@ impl Network {
 
     /// Says why this node will stand for election by transfer: because a leader is silent, or
     /// because it hands over.
-    pub fn set_succeeds(&self, succeeds: bool) {
-        self.shared.succeeds.store(succeeds, Ordering::SeqCst);
+    pub fn set_failover(&self, is_failover: bool) {
+        self.shared.is_failover.store(is_failover, Ordering::SeqCst);
     }
 
     /// While this node is muted, openraft opens no stream to a member.
@@ -255,34 +253,34 @@ impl Network {
         self.shared.is_muted.store(is_muted, Ordering::SeqCst);
     }
 
-    fn asked(&self) -> MutexGuard<'_, BTreeMap<u64, Vote>> {
-        self.shared.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending_votes(&self) -> MutexGuard<'_, BTreeMap<u64, Vote>> {
+        self.shared.pending_votes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn voted(&self, voter: u64, voted: Voted) {
-        self.voters().insert(voter, voted);
-        self.accepted().add(voter, voted.vote, voted.reads);
+    fn record_vote(&self, voter: u64, granted: GrantedVote) {
+        self.granted_votes().insert(voter, granted);
+        self.confirmations().add(voter, granted.vote, granted.read_count);
     }
 
     /// For a linearizable read: from now on, earlier votes no longer prove that this node leads.
     pub fn require_new_answers(&self) {
-        self.accepted().require_new_answers();
+        self.confirmations().require_new_answers();
     }
 
-    fn accepted(&self) -> MutexGuard<'_, Accepted> {
-        self.shared.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    fn confirmations(&self) -> MutexGuard<'_, Confirmations> {
+        self.shared.confirmations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Where a voter's log ended when it elected the leader of `vote`.
     pub fn log_ended(&self, voter: u64, vote: &Vote) -> Option<Option<LogId>> {
-        self.voters()
+        self.granted_votes()
             .get(&voter)
-            .filter(|voted| voted.vote.leader_id == vote.leader_id)
-            .map(|voted| voted.last)
+            .filter(|granted| granted.vote.leader_id == vote.leader_id)
+            .map(|granted| granted.last)
     }
 
-    fn voters(&self) -> MutexGuard<'_, BTreeMap<u64, Voted>> {
-        self.shared.voters.lock().unwrap_or_else(PoisonError::into_inner)
+    fn granted_votes(&self) -> MutexGuard<'_, BTreeMap<u64, GrantedVote>> {
+        self.shared.granted_votes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Logs why a message was refused; only once while its sender retries.
@@ -307,7 +305,7 @@ impl RaftNetworkFactory<LogTypes> for Network {
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &LogNode) -> Client {
-        Client { heartbeat: true, ..self.new_client(target, node).await }
+        Client { is_for_heartbeats: true, ..self.new_client(target, node).await }
     }
 }
 
@@ -316,14 +314,14 @@ pub struct Client {
     network: Network,
     raft_id: u64,
     node: Name,
-    heartbeat: bool,
+    is_for_heartbeats: bool,
 }
 
 type Appended = Result<AppendResult<LogTypes>, RPCError<LogTypes>>;
 
 impl Client {
     fn new(network: Network, raft_id: u64, node: Name) -> Self {
-        Self { network, raft_id, node, heartbeat: false }
+        Self { network, raft_id, node, is_for_heartbeats: false }
     }
 
     /// Another connection to the same member.
@@ -365,7 +363,8 @@ impl Client {
         within: Duration,
     ) -> Result<AppendResult<LogTypes>, CallError> {
         let request = self.network.without_held_commits(request);
-        let (span, body) = (Span::of(&request), encode(&HeartbeatBody::Ask(request)));
+        let span = Span::of(&request);
+        let body = encode(&HeartbeatBody::Ask(request));
         let answer = self.ask(within, |envelope| RaftHeartbeat { envelope, body }).await?;
         Ok(codec::decode::<HeartbeatAnswer>(&answer.0)?.result(span)?)
     }
@@ -381,8 +380,8 @@ impl Client {
     /// What was said is a round trip old, so it must prove nothing to later reads: a linearizable
     /// read discards it before it asks ([`Network::require_new_answers`]), and openraft counts for
     /// it only answers to later requests.
-    fn has_accepted(&self, request: &AppendEntriesRequest<LogTypes>) -> bool {
-        let given = self.network.accepted().votes.remove(&self.raft_id);
+    fn take_confirmation(&self, request: &AppendEntriesRequest<LogTypes>) -> bool {
+        let given = self.network.confirmations().votes.remove(&self.raft_id);
         given.is_some_and(|given| given.leader_id == request.vote.leader_id)
     }
 
@@ -391,32 +390,34 @@ impl Client {
         request: AppendEntriesRequest<LogTypes>,
         within: Duration,
     ) -> Appended {
-        let has_accepted = self.has_accepted(&request);
-        let (vote, prev) = (request.vote, request.prev_log_id);
-        let (client, env, reads) =
-            (self.copy(), self.network.shared.env.clone(), self.network.accepted().reads);
-        let late_from = env.now() + within;
+        let is_confirmed = self.take_confirmation(&request);
+        let vote = request.vote;
+        let prev = request.prev_log_id;
+        let client = self.copy();
+        let env = self.network.shared.env.clone();
+        let read_count = self.network.confirmations().read_count;
+        let deadline = env.now() + within;
         let (done, answered) = oneshot::channel();
         let asking = async move {
-            let answer = client.ask_append(request, within * LATE_HEARTBEATS).await;
-            if matches!(answer, Ok(Ok(_))) && env.now() >= late_from {
-                client.network.accepted().add(client.raft_id, vote, reads);
+            let answer = client.ask_append(request, within * ANSWER_WITHIN_HEARTBEATS).await;
+            if matches!(answer, Ok(Ok(_))) && env.now() >= deadline {
+                client.network.confirmations().add(client.raft_id, vote, read_count);
             }
             // The call may have ended, because openraft sends no further heartbeat while it runs.
             let _ = done.send(answer);
         };
         self.network.shared.env.tasks().serve("log.ask_heartbeat", asking).detach();
-        if has_accepted {
+        if is_confirmed {
             return Ok(Ok(prev));
         }
-        let answer = self.network.shared.env.timeout_at(late_from, answered).await;
-        let late = |_| {
+        let answer = self.network.shared.env.timeout_at(deadline, answered).await;
+        let timed_out = |_| {
             unreachable(CallError::elsewhere(
                 Code::Deadline,
                 format!("no answer within {within:?}"),
             ))
         };
-        answer.map_err(late)?.map_err(stopped)?.map_err(unreachable)
+        answer.map_err(timed_out)?.map_err(stopped)?.map_err(unreachable)
     }
 
     async fn ask_vote(
@@ -468,7 +469,7 @@ impl RaftNetworkV2<LogTypes> for Client {
                     "this leader has stepped down",
                 )));
             }
-            if self.heartbeat {
+            if self.is_for_heartbeats {
                 let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
@@ -497,13 +498,18 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: VoteRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
-        let (network, raft_id, vote) = (self.network.clone(), self.raft_id, request.vote);
-        network.asked().insert(raft_id, vote);
+        let network = self.network.clone();
+        let raft_id = self.raft_id;
+        let vote = request.vote;
+        network.pending_votes().insert(raft_id, vote);
         let candidacy = Candidacy::of(&request);
-        let succeeds = candidacy.is_transfer && network.shared.succeeds.load(Ordering::SeqCst);
+        let is_failover =
+            candidacy.is_transfer && network.shared.is_failover.load(Ordering::SeqCst);
         let body =
-            if succeeds { VoteBody::Succession(candidacy) } else { VoteBody::Vote(candidacy) };
-        let (client, within, reads) = (self.copy(), time_limit(&option), network.accepted().reads);
+            if is_failover { VoteBody::Failover(candidacy) } else { VoteBody::Vote(candidacy) };
+        let client = self.copy();
+        let within = time_limit(&option);
+        let read_count = network.confirmations().read_count;
         let (done, answered) = oneshot::channel();
         let asking = async move {
             let answer = client.ask_vote(body, within).await;
@@ -511,13 +517,13 @@ impl RaftNetworkV2<LogTypes> for Client {
                 && answer.vote_granted
                 && answer.vote == vote
             {
-                network.voted(
+                network.record_vote(
                     raft_id,
-                    Voted { vote, last: answer.last_log_id, reads, is_outdated: false },
+                    GrantedVote { vote, last: answer.last_log_id, read_count, is_outdated: false },
                 );
             }
-            if network.asked().get(&raft_id) == Some(&vote) {
-                network.asked().remove(&raft_id);
+            if network.pending_votes().get(&raft_id) == Some(&vote) {
+                network.pending_votes().remove(&raft_id);
             }
             // openraft may have dropped the call.
             let _ = done.send(answer);
@@ -581,26 +587,32 @@ impl Client {
         // A majority may have elected this node before this voter has answered.
         while self
             .network
-            .asked()
+            .pending_votes()
             .get(&self.raft_id)
-            .is_some_and(|asked| asked.leader_id == request.vote.leader_id)
+            .is_some_and(|pending| pending.leader_id == request.vote.leader_id)
         {
-            self.network.shared.env.sleep(ANSWER_PAUSE).await;
+            self.network.shared.env.sleep(POLL_VOTE_EVERY).await;
         }
-        let voted = self.network.voters().get(&self.raft_id).copied();
-        let voted = voted
-            .filter(|voted| voted.vote.leader_id == request.vote.leader_id && !voted.is_outdated);
-        let Some(Voted { vote, last, reads, .. }) = voted else { return Ok(None) };
-        let answer = match last.filter(|_| reads == self.network.accepted().reads) {
-            Some(last) => search::answer(last, request, &self.network.shared.store),
-            None => None,
+        let granted = self.network.granted_votes().get(&self.raft_id).copied();
+        let granted = granted.filter(|granted| {
+            granted.vote.leader_id == request.vote.leader_id && !granted.is_outdated
+        });
+        let Some(GrantedVote { vote, last, read_count, .. }) = granted else { return Ok(None) };
+        let answer = match last {
+            Some(last) if read_count == self.network.confirmations().read_count => {
+                search::answer(last, request, &self.network.shared.store)
+            }
+            _ => None,
         };
 
         // Only a conflict is followed by another probe.
-        if let Some(voted) =
-            self.network.voters().get_mut(&self.raft_id).filter(|voted| voted.vote == vote)
+        if let Some(granted) = self
+            .network
+            .granted_votes()
+            .get_mut(&self.raft_id)
+            .filter(|granted| granted.vote == vote)
         {
-            voted.is_outdated |= !matches!(answer, Some(Err(_)));
+            granted.is_outdated |= !matches!(answer, Some(Err(_)));
         }
         Ok(answer)
     }
@@ -617,7 +629,8 @@ impl Client {
         let peer = self.network.peer(&self.node, Lane::Raft).await?;
         let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(READS_HINTS.into()) };
         let (mut items, replies) = peer.call(&open, CallOptions::default()).await?.split();
-        let (node, network) = (self.node.clone(), self.network.clone());
+        let node = self.node.clone();
+        let network = self.network.clone();
         let writing = async move {
             let sent: Result<(), CallError> = async {
                 items.send(&network.without_held_commits(first).encode()).await?;

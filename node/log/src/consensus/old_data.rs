@@ -40,14 +40,14 @@ enum Answer {
     /// The node runs, and is opening its views.
     Starting,
     /// The node cannot be reached.
-    Unknown,
+    Unreachable,
 }
 
 impl OldData {
     /// Asks all views. Fails if one has data, or may still say so.
     pub async fn check(&mut self, group: &Group, network: &Network) -> Result<(), Blocker> {
         let first_asked = *self.first_asked.get_or_insert(group.env.now());
-        let is_patient = group.env.now() < first_asked + UNREACHABLE_MAX;
+        let waits_for_unreachable = group.env.now() < first_asked + UNREACHABLE_MAX;
         let views = group.options.layout().views;
         let answers = join_all(views.iter().map(|node| ask(group, network, node))).await;
         let mut awaited = Vec::new();
@@ -55,8 +55,8 @@ impl OldData {
             match answer {
                 Answer::HasData => drop(self.with_data.insert(node.clone())),
                 Answer::IsEmpty => drop(self.with_data.remove(node)),
-                Answer::Unknown if !is_patient => {}
-                Answer::Starting | Answer::Unknown => awaited.push(node.clone()),
+                Answer::Unreachable if !waits_for_unreachable => {}
+                Answer::Starting | Answer::Unreachable => awaited.push(node.clone()),
             }
         }
         if !self.with_data.is_empty() && !is_planted(Bug::NewLogUnderOldViews) {
@@ -68,7 +68,7 @@ impl OldData {
 
 async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
     let asking = async {
-        let Some(peer) = network.view_peer(node).await else { return Ok(Answer::Unknown) };
+        let Some(peer) = network.view_peer(node).await else { return Ok(Answer::Unreachable) };
         let mut views = peer.call(&ViewPlaces, CallOptions::default()).await?;
         while let Some(view) = views.next().await? {
             if has_data(&view) {
@@ -80,7 +80,7 @@ async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
     match group.env.timeout(ANSWER_WITHIN, asking).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(e)) if e.code == Code::Unavailable => Answer::Starting,
-        Ok(Err(_)) | Err(_) => Answer::Unknown,
+        Ok(Err(_)) | Err(_) => Answer::Unreachable,
     }
 }
 

@@ -29,11 +29,11 @@ pub(super) struct Pauses {
     /// soon.
     replaced: Option<(Vote, Instant)>,
     /// When the newest leader was heard first, or again after a long silence. It may still connect.
-    first: Instant,
+    first_heard: Instant,
     /// Longer ones are not counted: after them, a leader is replaced in any case.
     pub max: Duration,
-    harmless: Longest,
-    costly: Longest,
+    harmless: RecentMax,
+    costly: RecentMax,
     /// Since when the messages of the newest leader have arrived without a [`GAP`].
     regular_since: Instant,
     hearing: Hearing,
@@ -46,29 +46,28 @@ pub(crate) enum Hearing {
     Heard,
     /// The leader does not hear both this node and a majority, but it is new, or one of the two
     /// nodes has paused.
-    NotYet,
+    Undecided,
     /// The leader does not hear both this node and a majority, although its own messages arrive.
     Cut,
 }
 
 impl Pauses {
     pub fn new(now: Instant, max: Duration) -> Self {
-        let longest = |period| Longest {
+        let longest = |period| RecentMax {
             period,
             began: now,
             current: Duration::ZERO,
             previous: Duration::ZERO,
         };
-        let (harmless, costly) = (longest(HARMLESS_REMEMBERED), longest(COSTLY_REMEMBERED));
         Self {
             leader: None,
             replaced: None,
-            first: now,
+            first_heard: now,
             max,
-            harmless,
-            costly,
+            harmless: longest(HARMLESS_REMEMBERED),
+            costly: longest(COSTLY_REMEMBERED),
             regular_since: now,
-            hearing: Hearing::NotYet,
+            hearing: Hearing::Undecided,
         }
     }
 
@@ -92,12 +91,12 @@ impl Pauses {
         self.hearing = match is_heard {
             true => Hearing::Heard,
             false if is_regular || self.hearing == Hearing::Cut => Hearing::Cut,
-            false => Hearing::NotYet,
+            false => Hearing::Undecided,
         };
     }
 
     /// A message has arrived from the leader of this vote.
-    pub fn end(&mut self, vote: &Vote, now: Instant) {
+    pub fn record_message(&mut self, vote: &Vote, now: Instant) {
         self.harmless.advance(now);
         self.costly.advance(now);
         let pause =
@@ -111,9 +110,9 @@ impl Pauses {
                     // Without acknowledgements QUIC sends ever less, which is no pause of the
                     // leader.
                     Some(_) if self.hearing == Hearing::Cut => {}
-                    Some(pause) if last > self.first + self.max => self.harmless.add(pause),
+                    Some(pause) if last > self.first_heard + self.max => self.harmless.add(pause),
                     Some(_) => {}
-                    None => self.first = now,
+                    None => self.first_heard = now,
                 }
             }
             Some((leader, _)) if leader.leader_id > vote.leader_id => {
@@ -124,8 +123,10 @@ impl Pauses {
             before => {
                 // A leader that was replaced because it heard nothing has not paused, however long
                 // its messages go on.
-                self.replaced = before.filter(|_| self.hearing != Hearing::Cut);
-                (self.first, self.regular_since, self.hearing) = (now, now, Hearing::NotYet);
+                self.replaced = if self.hearing == Hearing::Cut { None } else { before };
+                self.first_heard = now;
+                self.regular_since = now;
+                self.hearing = Hearing::Undecided;
             }
         }
         self.leader = Some((*vote, now));
@@ -133,14 +134,14 @@ impl Pauses {
 }
 
 /// The longest pause of the current period and the previous one.
-struct Longest {
+struct RecentMax {
     period: Duration,
     began: Instant,
     current: Duration,
     previous: Duration,
 }
 
-impl Longest {
+impl RecentMax {
     fn get(&self) -> Duration {
         self.current.max(self.previous)
     }
@@ -151,7 +152,8 @@ impl Longest {
 
     fn advance(&mut self, now: Instant) {
         if now.duration_since(self.began) > self.period {
-            (self.began, self.previous) = (now, std::mem::take(&mut self.current));
+            self.began = now;
+            self.previous = std::mem::take(&mut self.current);
         }
     }
 }
@@ -168,7 +170,7 @@ mod tests {
         let mut hear = |term: u64, messages: u32, every_ms: u64| {
             for _ in 0..messages {
                 now += Duration::from_millis(every_ms);
-                pauses.end(&Vote::new_committed(term, 1), now);
+                pauses.record_message(&Vote::new_committed(term, 1), now);
             }
             pauses.longest().as_millis()
         };
@@ -191,15 +193,15 @@ mod tests {
         let mut hear = |term: u64, messages: u32, every_ms: u64, is_heard: bool| {
             for _ in 0..messages {
                 now += Duration::from_millis(every_ms);
-                pauses.end(&Vote::new_committed(term, 1), now);
+                pauses.record_message(&Vote::new_committed(term, 1), now);
                 pauses.set_heard(&Vote::new_committed(term, 1), is_heard, now);
             }
             (pauses.hearing(), pauses.longest().as_millis())
         };
-        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet, "the leader is new");
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::Undecided, "the leader is new");
         assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
         hear(1, 1, 130, false);
-        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet);
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::Undecided);
         assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
         assert_eq!(hear(1, 1, 20, false), (Hearing::Cut, 130));
         hear(2, 1, 190, true);

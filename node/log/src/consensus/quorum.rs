@@ -51,8 +51,8 @@ impl fmt::Display for Quorum {
                 names(responding.iter().chain(silent))
             );
         }
-        let (verb, voters) =
-            (if silent.len() == 1 { "does" } else { "do" }, responding.len() + silent.len());
+        let verb = if silent.len() == 1 { "does" } else { "do" };
+        let voters = responding.len() + silent.len();
         write!(
             f,
             "no quorum of the log nodes: {} of {voters} voters {verb} not respond ({})",

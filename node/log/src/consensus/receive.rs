@@ -3,17 +3,15 @@
 use super::chosen::Flushed;
 use super::commits::Commits;
 use super::demand;
+use super::failover::Failover;
 use super::group::Group;
-use super::heartbeat::UNHEARD;
+use super::keepalives::UNHEARD;
 use super::leader_placement::abstains;
 use super::leadership::Leadership;
-use super::link_probe::{self, Examination};
-use super::messages::{
-    Form, HeartbeatAnswer, HeartbeatBody, SnapshotBody, Span, VoteBody, encode,
-};
+use super::link_probe::{self, FitnessCheck};
+use super::messages::{Form, HeartbeatAnswer, HeartbeatBody, SnapshotBody, Span, VoteBody, encode};
 use super::network::Network;
 use super::read_index::position;
-use super::succession::Succession;
 use super::transfer::Transfers;
 use crate::identity::Identity;
 use crate::local_reads::member::Member;
@@ -42,10 +40,10 @@ const KEEPALIVES_MAX: usize = 64;
 
 /// A voter that has failed an examination leaves the election after it to others. That may wait for
 /// promises, and need a second attempt.
-const DOUBTED_FOR: Duration = Duration::from_secs(5);
+const ABSTAIN_FOR: Duration = Duration::from_secs(5);
 
 /// How often the answer to a snapshot looks whether the disk has caught up.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_FLUSH_EVERY: Duration = Duration::from_millis(10);
 
 /// The dependencies of the calls that receive Raft messages. Cheap to clone.
 #[derive(Clone)]
@@ -56,7 +54,7 @@ pub(crate) struct Receive {
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
     pub commits: Arc<Commits>,
-    pub succession: Arc<Succession>,
+    pub failover: Arc<Failover>,
     pub member: Arc<Member>,
     pub identity: Arc<Identity>,
     pub requests: Arc<demand::Requests>,
@@ -85,7 +83,7 @@ impl Receive {
     pub async fn vote(&self, mut call: Handle<RaftVote>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
         let answer = match codec::decode(&call.request.body.0)? {
-            VoteBody::Vote(candidacy) | VoteBody::Succession(candidacy) => {
+            VoteBody::Vote(candidacy) | VoteBody::Failover(candidacy) => {
                 self.group.raft.vote(candidacy.request(self.store.vote())).await
             }
             VoteBody::PreVote(candidacy) => self.group.raft.pre_vote(candidacy.request(None)).await,
@@ -123,7 +121,7 @@ impl Receive {
                     "the disk of this log node hangs or is full",
                 ));
             }
-            self.group.env.sleep(LOOK_EVERY).await;
+            self.group.env.sleep(POLL_FLUSH_EVERY).await;
         }
     }
 
@@ -131,7 +129,7 @@ impl Receive {
         self.admit(&call.request.envelope, &call.peer).await?;
         let request = TransferLeaderRequest::<LogTypes>::decode(&call.request.body)?;
         self.transfers.begin(*request.to_node_id());
-        self.network.set_succeeds(false);
+        self.network.set_failover(false);
         let answer = self.group.clock.scope(self.group.raft.handle_transfer_leader(request)).await;
         call.reply(&answer.map_err(stopped)?.encode()).await
     }
@@ -141,8 +139,12 @@ impl Receive {
         self.admit(&call.request.envelope, &call.peer).await?;
         let (items, mut replies) = call.split();
         let failed = Arc::new(Mutex::new(None));
-        let (store, leadership) = (self.store.clone(), self.leadership.clone());
-        let requests = Requests { items, store, leadership, failed: failed.clone() };
+        let requests = ReplicationStream {
+            items,
+            store: self.store.clone(),
+            leadership: self.leadership.clone(),
+            failed: failed.clone(),
+        };
         let requests = stream::unfold(requests, |mut requests| async move {
             let next = requests.next().await?;
             Some((next, requests))
@@ -205,11 +207,11 @@ impl Receive {
                 Ok(())
             }
             HeartbeatBody::Missed(report) => {
-                self.succession.hear(call.request.envelope.from_raft_id, report);
+                self.failover.hear(call.request.envelope.from_raft_id, report);
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
             }
             HeartbeatBody::Stalled => {
-                self.leadership.hear_complaint();
+                self.leadership.record_stall_report();
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
             }
             HeartbeatBody::Demand => {
@@ -218,34 +220,36 @@ impl Receive {
                 ))
                 .await
             }
-            HeartbeatBody::Probe => Box::pin(link_probe::answer(call)).await,
-            HeartbeatBody::Examine(examination) => {
-                let is_sound =
-                    Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;
-                call.reply(&encode(&is_sound)).await
+            HeartbeatBody::Probe => Box::pin(link_probe::serve(call)).await,
+            HeartbeatBody::CheckFitness(check) => {
+                let is_fit =
+                    Box::pin(self.check_fitness(check, call.request.envelope.from_raft_id)).await;
+                call.reply(&encode(&is_fit)).await
             }
         }
     }
 
     /// Whether this voter would be a sound leader.
-    async fn examine(&self, examination: Examination, leader: u64) -> bool {
+    async fn check_fitness(&self, check: FitnessCheck, leader: u64) -> bool {
         let Receive { group, store, network, leadership, .. } = self;
         let probe = async |bytes, except| {
             link_probe::reaches_majority(group, network, bytes, except).await.is_ok()
         };
-        match examination {
-            Examination::InPlaceOfSender { bytes } => {
-                leadership.fitness().doubted_until = None;
+        match check {
+            FitnessCheck::ReplaceStalledLeader { bytes } => {
+                leadership.fitness().abstain_until = None;
                 if abstains(group, store, leadership) || store.is_full() {
                     return false;
                 }
-                leadership.fitness().doubted_until =
-                    Some(group.env.now() + link_probe::time_limit(group) + DOUBTED_FOR);
+                leadership.fitness().abstain_until =
+                    Some(group.env.now() + link_probe::time_limit(group) + ABSTAIN_FOR);
                 let has_passed = probe(bytes, Some(leader)).await;
-                leadership.fitness().doubted_until.take_if(|_| has_passed);
+                if has_passed {
+                    leadership.fitness().abstain_until = None;
+                }
                 has_passed
             }
-            Examination::BeforeTransfer => {
+            FitnessCheck::BeforeTransfer => {
                 let is_fit =
                     leadership.fitness().may_take_over(group.env.now(), group.options.stable_for);
                 is_fit && probe(link_probe::BYTES_MIN, None).await
@@ -275,7 +279,7 @@ impl Receive {
                 item = call.item() => {
                     let Some(RaftBytes(content)) = item? else { return Ok(()) };
                     self.leadership.heard_keepalive(&vote, content != UNHEARD);
-                    self.succession.report_if_unheard(vote);
+                    self.failover.report_if_unheard(vote);
                     if unprocessed.len() < KEEPALIVES_MAX {
                         unprocessed.push(self.group.raft.append_entries(keepalive(vote)));
                     }
@@ -296,14 +300,14 @@ fn stopped(e: impl std::fmt::Display) -> CallError {
 }
 
 /// The requests of a replication stream, until it ends or fails.
-struct Requests {
+struct ReplicationStream {
     items: ItemReader<RaftPipe>,
     store: LogStore,
     leadership: Arc<Leadership>,
     failed: Arc<Mutex<Option<CallError>>>,
 }
 
-impl Requests {
+impl ReplicationStream {
     async fn next(&mut self) -> Option<AppendEntriesRequest<LogTypes>> {
         let item = match self.items.item().await {
             Ok(item) => item?,

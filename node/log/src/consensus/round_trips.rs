@@ -21,7 +21,7 @@ use tokio::time::Instant;
 const MEASURE_WITHIN: Duration = Duration::from_secs(1);
 /// Questions per measurement. The quickest answer counts: a busy machine delays most of them, a
 /// distance all.
-const QUESTIONS: usize = 5;
+const PINGS: usize = 5;
 /// Between two attempts to reach a node that is starting as well.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 /// No queue delays an answer for longer.
@@ -55,7 +55,7 @@ pub(crate) async fn measure(
 /// question that is cut short does not.
 async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Option<Duration> {
     let mut times = Vec::new();
-    for _ in 0..QUESTIONS {
+    for _ in 0..PINGS {
         let asked = env.now();
         match peer.ask(&LogInfo, deadline).await {
             Err(e) if matches!(e.code, Code::Deadline | Code::Disconnected) => break,
@@ -103,7 +103,8 @@ pub(crate) async fn delayed_majority(
     network: &Network,
     usual: Duration,
 ) -> Option<Duration> {
-    let (env, others) = (&group.env, group.other_voters());
+    let env = &group.env;
+    let others = group.other_voters();
     let needed = others.len().div_ceil(2);
     let connected = |voter: &LogNode| network.peer(&voter.node, QUICK).now_or_never()?.ok();
     let peers = Vec::from_iter(others.values().filter_map(connected));

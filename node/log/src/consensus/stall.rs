@@ -17,7 +17,7 @@ use super::commits::Commits;
 use super::fitness::SlowLinks;
 use super::group::{Group, names};
 use super::leadership::Leadership;
-use super::link_probe::{self, Examination, reaches_majority};
+use super::link_probe::{self, FitnessCheck, reaches_majority};
 use super::messages::{HeartbeatBody, encode};
 use super::network::{Network, QUICK};
 use crate::append::backlog::Backlog;
@@ -38,9 +38,9 @@ use tokio::time::Instant;
 /// See the top of this file. With the probes and an election, a leader is replaced within five
 /// seconds.
 pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The speed of the links is that of the last looks: of nearly [`STALLED_AFTER`].
-const SPEED_LOOKS: usize = 7;
+const SPEED_INTERVALS: usize = 7;
 /// Other links must be so many times as fast.
 const BETTER_BY: u64 = 4;
 /// The pause between two examinations after which the leader has stayed, and between two probes of
@@ -65,18 +65,27 @@ pub(crate) struct Stalls {
 }
 
 /// The state of a leader at one moment.
-struct Look {
+struct ProgressSample {
     at: Instant,
     last_index: Option<u64>,
     /// What each voter has acknowledged on the connection for entries.
     acknowledged_bytes: BTreeMap<Name, u64>,
 }
 
+/// A comparison of links after which the leader has stayed.
+#[derive(Clone, Copy)]
+struct ProbeResult {
+    /// The leader does not probe again before this time, unless its links become much slower.
+    valid_until: Instant,
+    /// The speed of the leader's links at the time of the comparison.
+    bytes_per_second: u64,
+}
+
 impl Stalls {
     pub async fn run(self) {
         let mut others_lease = OTHERS_LEASE;
         loop {
-            self.group.env.sleep(LOOK_EVERY).await;
+            self.group.env.sleep(POLL_EVERY).await;
             if self.group.is_leader() && !is_planted(Bug::LeaderJudgedByKeepalives) {
                 self.watch_as_leader(others_lease).await;
                 others_lease = if self.group.is_leader() {
@@ -84,7 +93,7 @@ impl Stalls {
                 } else {
                     OTHERS_LEASE
                 };
-                self.leadership.fitness().stall = None;
+                self.leadership.fitness().stall_warning = None;
             }
             self.wait_until_fit().await;
         }
@@ -93,48 +102,52 @@ impl Stalls {
     /// Returns when this node no longer leads, or has stepped down in vain.
     async fn watch_as_leader(&self, others_lease: Duration) {
         let env = &self.group.env;
-        let mut looks: VecDeque<Look> = VecDeque::new();
+        let mut samples: VecDeque<ProgressSample> = VecDeque::new();
         let mut pause = BETWEEN_PROBES;
         // Until when the last examination holds, unless the links fall far below the speed that
         // they had then.
-        let mut examined: Option<(Instant, u64)> = None;
-        self.leadership.take_complaint();
+        let mut last_probe: Option<ProbeResult> = None;
+        self.leadership.take_stall_report();
         while self.group.is_leader() {
             // An entry of the oldest look that is kept has waited for at least `STALLED_AFTER`.
-            looks.push_back(self.look());
-            while looks.get(1).is_some_and(|look| env.now() >= look.at + STALLED_AFTER) {
-                looks.pop_front();
+            samples.push_back(self.sample());
+            while samples.get(1).is_some_and(|sample| env.now() >= sample.at + STALLED_AFTER) {
+                samples.pop_front();
             }
-            let oldest = looks.front().filter(|look| env.now() >= look.at + STALLED_AFTER);
-            let is_stalled = oldest.is_some_and(|look| look.last_index > self.commits.newest());
-            let bytes_per_second = speed(&looks);
-            self.leadership.fitness().stall = is_stalled.then(|| self.describe(&looks));
+            let oldest = samples.front().filter(|sample| env.now() >= sample.at + STALLED_AFTER);
+            let is_stalled = oldest.is_some_and(|sample| sample.last_index > self.commits.newest());
+            let bytes_per_second = speed(&samples);
+            self.leadership.fitness().stall_warning =
+                is_stalled.then(|| self.describe_stall(&samples));
 
-            let has_complaint = self.leadership.take_complaint();
-            let is_due = examined.is_none_or(|(until, then)| {
-                env.now() >= until || bytes_per_second * BETTER_BY < then
+            let is_reported = self.leadership.take_stall_report();
+            let is_due = last_probe.is_none_or(|probe| {
+                env.now() >= probe.valid_until
+                    || bytes_per_second * BETTER_BY < probe.bytes_per_second
             });
-            if (is_stalled || has_complaint) && is_due {
+            if (is_stalled || is_reported) && is_due {
                 // The way in which entries are stuck may hold up other calls on their connection,
                 // too.
                 let lane = if is_stalled { QUICK } else { Lane::Raft };
-                if let Some(slow_links) = self.examine(bytes_per_second, lane).await {
+                if let Some(slow_links) = self.compare_links(bytes_per_second, lane).await {
                     return self.step_down(slow_links, others_lease).await;
                 }
-                examined =
-                    Some((env.now() + pause.jittered(|n| env.random_below(n)), bytes_per_second));
+                let valid_until = env.now() + pause.jittered(|n| env.random_below(n));
+                last_probe = Some(ProbeResult { valid_until, bytes_per_second });
             } else if !is_stalled
-                && examined.is_some_and(|(until, _)| env.now() >= until + STALLED_AFTER * 2)
+                && last_probe
+                    .is_some_and(|probe| env.now() >= probe.valid_until + STALLED_AFTER * 2)
             {
-                (examined, pause) = (None, BETWEEN_PROBES);
+                last_probe = None;
+                pause = BETWEEN_PROBES;
             }
-            env.sleep(LOOK_EVERY).await;
+            env.sleep(POLL_EVERY).await;
         }
     }
 
-    fn look(&self) -> Look {
+    fn sample(&self) -> ProgressSample {
         let acknowledged = |(node, peer): (Name, Peer)| (node, peer.bytes_acknowledged());
-        Look {
+        ProgressSample {
             at: self.group.env.now(),
             last_index: self.store.state().last.map(|id| id.index),
             acknowledged_bytes: self.connections().into_iter().map(acknowledged).collect(),
@@ -150,8 +163,8 @@ impl Stalls {
         self.group.other_voters().into_values().filter_map(|voter| open(voter.node)).collect()
     }
 
-    fn describe(&self, looks: &VecDeque<Look>) -> String {
-        let link = |node: Name| format!("{} kbit/s to {node}", speed_to(looks, &node) * 8 / 1000);
+    fn describe_stall(&self, samples: &VecDeque<ProgressSample>) -> String {
+        let link = |node: Name| format!("{} kbit/s to {node}", speed_to(samples, &node) * 8 / 1000);
         let links =
             Vec::from_iter(self.group.other_voters().into_values().map(|voter| link(voter.node)));
         format!(
@@ -163,7 +176,7 @@ impl Stalls {
     }
 
     /// The links of this leader that are too slow, if another voter has better ones.
-    async fn examine(&self, bytes_per_second: u64, lane: Lane) -> Option<SlowLinks> {
+    async fn compare_links(&self, bytes_per_second: u64, lane: Lane) -> Option<SlowLinks> {
         let Stalls { group, network, .. } = self;
         let milliseconds = link_probe::time_limit(group).as_millis() as u64;
         let bytes = u32::try_from(bytes_per_second * BETTER_BY * milliseconds / 1000).ok();
@@ -171,18 +184,19 @@ impl Stalls {
             bytes.filter(|bytes| *bytes <= link_probe::BYTES_MAX)?.max(link_probe::BYTES_MIN);
 
         let voters = group.other_voters();
-        let examination = Examination::InPlaceOfSender { bytes: probe_bytes };
+        let check = FitnessCheck::ReplaceStalledLeader { bytes: probe_bytes };
         let ask = |(id, voter): (&u64, _)| {
-            link_probe::examine(group, network, (*id, voter), examination, lane)
+            link_probe::check_fitness(group, network, (*id, voter), check, lane)
         };
         let answers: FuturesUnordered<_> = voters.iter().map(ask).collect();
         let has_better = answers.any(|answer| std::future::ready(answer == Ok(true)));
         let (own, has_better) =
             futures::join!(reaches_majority(group, network, probe_bytes, None), has_better);
 
-        own.err()
-            .filter(|_| has_better && group.is_leader())
-            .map(|to| SlowLinks { to, probe_bytes })
+        match own {
+            Err(to) if has_better && group.is_leader() => Some(SlowLinks { to, probe_bytes }),
+            _ => None,
+        }
     }
 
     /// Sends nothing until another node leads. A transfer would wait for entries that do not
@@ -195,7 +209,7 @@ impl Stalls {
             names(&slow_links.to)
         );
         leadership.fitness().slow_links = Some(slow_links);
-        leadership.set_resigned(true);
+        leadership.set_links_slow(true);
         network.set_muted(true);
         self.connections().values().for_each(|peer| peer.close("the leader steps down"));
 
@@ -204,7 +218,7 @@ impl Stalls {
             group.env.sleep(group.options.keepalive).await;
         }
         network.set_muted(false);
-        leadership.set_resigned(false);
+        leadership.set_links_slow(false);
     }
 
     /// After a step down, probes the links until they pass, or until this node leads all the same.
@@ -227,23 +241,23 @@ impl Stalls {
             } else if is_due {
                 probe_at = group.env.now() + pause.jittered(|n| group.env.random_below(n));
             }
-            group.env.sleep(LOOK_EVERY).await;
+            group.env.sleep(POLL_EVERY).await;
         }
     }
 }
 
 /// The bytes that all voters together have acknowledged in a second.
-fn speed(looks: &VecDeque<Look>) -> u64 {
-    looks.back().map_or(0, |newest| {
-        newest.acknowledged_bytes.keys().map(|node| speed_to(looks, node)).sum()
+fn speed(samples: &VecDeque<ProgressSample>) -> u64 {
+    samples.back().map_or(0, |newest| {
+        newest.acknowledged_bytes.keys().map(|node| speed_to(samples, node)).sum()
     })
 }
 
-fn speed_to(looks: &VecDeque<Look>, node: &Name) -> u64 {
-    let Some(newest) = looks.back() else { return 0 };
-    let older = &looks[looks.len().saturating_sub(SPEED_LOOKS + 1)];
+fn speed_to(samples: &VecDeque<ProgressSample>, node: &Name) -> u64 {
+    let Some(newest) = samples.back() else { return 0 };
+    let older = &samples[samples.len().saturating_sub(SPEED_INTERVALS + 1)];
     let [now, before] =
-        [newest, older].map(|look| look.acknowledged_bytes.get(node).copied().unwrap_or(0));
+        [newest, older].map(|sample| sample.acknowledged_bytes.get(node).copied().unwrap_or(0));
     now.saturating_sub(before) * 1000 / (newest.at - older.at).as_millis().max(1) as u64
 }
 

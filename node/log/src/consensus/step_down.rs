@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 /// The quorum counts as lost after this many leases without an answer from it: several heartbeats
 /// in a row.
-const LEASES_LOST: u32 = 4;
+const LOST_AFTER_LEASES: u32 = 4;
 /// A leader that steps down is silent for this many leases: enough for the others' leases to end,
 /// and for an election.
 const SILENT_LEASES: u32 = 4;
@@ -25,15 +25,15 @@ pub(crate) async fn run(group: Group, leadership: Arc<Leadership>) {
         }
         let since = *leads_since.get_or_insert(group.env.now());
         let acked = group.raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| at.real);
-        if group.env.now() - acked.unwrap_or(since).max(since) < lease * LEASES_LOST {
+        if group.env.now() - acked.unwrap_or(since).max(since) < lease * LOST_AFTER_LEASES {
             continue;
         }
         tracing::warn!("quorum lost: this leader steps down, so that another can be elected");
-        leadership.set_stepped_down(true);
+        leadership.set_quorum_lost(true);
         group.raft.runtime_config().heartbeat(false);
         group.env.sleep(lease * SILENT_LEASES).await;
         group.raft.runtime_config().heartbeat(true);
-        leadership.set_stepped_down(false);
-        group.env.sleep(lease * LEASES_LOST).await;
+        leadership.set_quorum_lost(false);
+        group.env.sleep(lease * LOST_AFTER_LEASES).await;
     }
 }

@@ -32,7 +32,7 @@ use std::time::Duration;
 /// How much a round trip varies on a busy network.
 const JITTER: Duration = Duration::from_millis(35);
 /// The round trip that is assumed for a node that could not be measured: across an ocean.
-const UNKNOWN: Duration = Duration::from_millis(130);
+const ASSUMED_ROUND_TRIP: Duration = Duration::from_millis(130);
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const LEASE_MIN: Duration = Duration::from_millis(300);
 /// No leader sends keepalives more rarely, whatever its own timers: its followers may have the
@@ -45,7 +45,7 @@ pub(super) const MISSED_AFTER_HALVES: u32 = 9;
 const MARGIN: Duration = Duration::from_millis(5);
 /// A lease is reported as too long if it exceeds the fitting one by both this factor and [`SLOW`].
 const SLOW_FACTOR: u32 = 3;
-const SLOW: Duration = Duration::from_secs(1);
+const SLOW_EXCESS: Duration = Duration::from_secs(1);
 
 /// The timers and round trips that the topology sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl TimerSettings {
 
     /// The round trip to a node that cannot be measured.
     pub(super) fn assumed_round_trip(&self, node: &Name) -> Duration {
-        self.round_trips.get(node).copied().unwrap_or(UNKNOWN)
+        self.round_trips.get(node).copied().unwrap_or(ASSUMED_ROUND_TRIP)
     }
 }
 
@@ -143,7 +143,7 @@ impl fmt::Display for TimerWarning {
 
 impl Default for Timers {
     fn default() -> Self {
-        Self::for_round_trip(UNKNOWN, &TimerSettings::default())
+        Self::for_round_trip(ASSUMED_ROUND_TRIP, &TimerSettings::default())
     }
 }
 
@@ -158,13 +158,13 @@ impl Timers {
     }
 
     pub(super) fn for_round_trip(round_trip: Duration, settings: &TimerSettings) -> Self {
-        let derived = whole(round_trip + (round_trip / 8).max(MARGIN * 2)).max(HEARTBEAT_MIN);
+        let derived = round_up(round_trip + (round_trip / 8).max(MARGIN * 2)).max(HEARTBEAT_MIN);
         // openraft does not start with an election_min that is no longer than the heartbeat.
         let at_most =
             settings.election.map_or(derived, |(min, _)| min.saturating_sub(MARGIN).max(MARGIN));
         let heartbeat = settings.heartbeat.unwrap_or(derived.min(at_most));
         let (election_min, election_max) = settings.election.unwrap_or_else(|| {
-            let lease = whole(heartbeat + tick(heartbeat) + round_trip + JITTER).max(LEASE_MIN);
+            let lease = round_up(heartbeat + tick(heartbeat) + round_trip + JITTER).max(LEASE_MIN);
             ((lease * 5 / 7).max(heartbeat + MARGIN), lease)
         });
         // Long timeouts ask for more patience.
@@ -198,13 +198,14 @@ impl Timers {
         };
         let fitting = Self::for_round_trip(*longest, &TimerSettings::default());
         let lease_min = self.heartbeat + tick(self.heartbeat) + *longest;
-        let lease_max = (fitting.election_max * SLOW_FACTOR).max(fitting.election_max + SLOW);
+        let lease_max =
+            (fitting.election_max * SLOW_FACTOR).max(fitting.election_max + SLOW_EXCESS);
         let problems = [
             (self.heartbeat < *longest + MARGIN, TimerProblem::HeartbeatTooShort(self.heartbeat)),
             (self.election_max < lease_min, TimerProblem::LeaseTooShort(self.election_max)),
             (self.election_max > lease_max, TimerProblem::LeaseTooLong(self.election_max)),
         ];
-        let found = problems.into_iter().filter(|(is_so, _)| *is_so);
+        let found = problems.into_iter().filter(|(applies, _)| *applies);
         found
             .map(|(_, problem)| TimerWarning {
                 problem,
@@ -222,7 +223,7 @@ fn tick(heartbeat: Duration) -> Duration {
 }
 
 /// Rounds up to the next 10 ms, so that a little jitter does not give other times at each start.
-fn whole(duration: Duration) -> Duration {
+fn round_up(duration: Duration) -> Duration {
     Duration::from_millis((duration.as_micros() as u64).div_ceil(10_000) * 10)
 }
 

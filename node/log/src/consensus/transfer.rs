@@ -29,7 +29,7 @@ struct TransferTarget {
     /// The vote under which that leader leads.
     vote: Vote,
     /// Whether that leader still answers the proposals that it has accepted.
-    answers: bool,
+    is_handover: bool,
     /// By then the target leads, or the transfer has failed.
     until: Instant,
 }
@@ -49,22 +49,28 @@ impl Transfers {
 
     /// The leader transfers leadership to this voter.
     pub fn begin(&self, id: u64) {
-        self.expect(id, true);
+        self.set_target(id, true);
     }
 
     /// The voters have agreed that this one replaces a leader that is silent.
     pub fn replace_leader(&self, id: u64) {
-        self.expect(id, false);
+        self.set_target(id, false);
     }
 
-    fn expect(&self, id: u64, answers: bool) {
+    fn set_target(&self, id: u64, is_handover: bool) {
         let target = {
             let metrics = self.group.raft.server_metrics();
             let metrics = metrics.borrow_watched();
             let node = metrics.membership_config.membership().get_node(&id).cloned();
-            let (from, vote, until) =
-                (metrics.current_leader, metrics.vote, self.group.env.now() + TRANSFER_WITHIN);
-            node.map(|node| TransferTarget { id, node, from, vote, answers, until })
+            let until = self.group.env.now() + TRANSFER_WITHIN;
+            node.map(|node| TransferTarget {
+                id,
+                node,
+                from: metrics.current_leader,
+                vote: metrics.vote,
+                is_handover,
+                until,
+            })
         };
         self.newest.send_replace(target);
     }
@@ -118,7 +124,10 @@ impl Transfers {
     /// Whether the leader of this vote has itself chosen the next one, and was not replaced for its
     /// silence.
     pub fn has_handed_over(&self, vote: &Vote) -> bool {
-        self.newest.borrow().as_ref().is_some_and(|target| target.vote == *vote && target.answers)
+        self.newest
+            .borrow()
+            .as_ref()
+            .is_some_and(|target| target.vote == *vote && target.is_handover)
     }
 
     /// Whether this node knows which voter is about to lead.
@@ -138,7 +147,7 @@ impl Transfers {
 
     /// Whether a leader is handing over, and still answers the proposals that it has accepted.
     pub fn old_leader_answers(&self) -> bool {
-        self.target().is_some_and(|target| target.answers)
+        self.target().is_some_and(|target| target.is_handover)
     }
 
     /// Whether this node is about to lead, so that forwarded proposals can wait here.

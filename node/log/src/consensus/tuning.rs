@@ -25,7 +25,7 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 /// The number of samples that are kept of each node: those of a minute.
 const SAMPLES: usize = 6;
 /// How often the node looks for queues, and how long it remembers one.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_QUEUES_EVERY: Duration = Duration::from_millis(200);
 const QUEUE_REMEMBERED: Duration = Duration::from_secs(10);
 /// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any
 /// further.
@@ -58,7 +58,7 @@ impl Tuning {
         let at_start = group.timers();
         let mut queued: VecDeque<(Instant, Duration)> = VecDeque::new();
         loop {
-            group.env.sleep(LOOK_EVERY).await;
+            group.env.sleep(POLL_QUEUES_EVERY).await;
             let usual = distance.read(|distance| distance.map_or(at_start, timers_for));
             group.usual_heartbeat.update_silently(|heartbeat| *heartbeat = Some(usual.heartbeat));
             let delayed =

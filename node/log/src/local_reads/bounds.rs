@@ -10,7 +10,7 @@ use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use std::time::Duration;
 
 /// A clock counts again when it has shown no contradiction for this long.
-const DOUBTED_FOR: Duration = Duration::from_secs(20);
+const FAULT_LASTS: Duration = Duration::from_secs(20);
 
 /// The earliest and the latest time that the leader's clock may show, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -27,15 +27,16 @@ impl Bounds {
     }
 
     /// The times within both, or else the gap between them.
-    fn within(self, other: Bounds) -> Result<Bounds, f64> {
-        let (lower, upper) = (self.lower.max(other.lower), self.upper.min(other.upper));
+    fn intersect(self, other: Bounds) -> Result<Bounds, f64> {
+        let lower = self.lower.max(other.lower);
+        let upper = self.upper.min(other.upper);
         if lower <= upper { Ok(Bounds { lower, upper }) } else { Err(lower - upper) }
     }
 }
 
 /// What is wrong with the clocks of this member and the leader. Either of them may be the cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Doubt {
+pub enum ClockFault {
     /// The steady clocks differ in speed, or one has stood still.
     Speed,
     /// The wall clocks differ by at least this much, which is more than their errors allow.
@@ -49,9 +50,9 @@ pub struct LeaderClock {
     by_messages: Option<(Duration, Bounds)>,
     /// The same bounds, narrowed by the wall clocks.
     narrowed: Option<Bounds>,
-    speed_doubted_until: Duration,
+    speed_fault_until: Duration,
     /// With the least difference of the wall clocks.
-    wall_doubted: Option<(Duration, Duration)>,
+    wall_fault: Option<(Duration, Duration)>,
 }
 
 impl LeaderClock {
@@ -68,9 +69,9 @@ impl LeaderClock {
         };
         let earlier =
             self.by_messages.map_or(stated, |(at, bounds)| bounds.after(between(at, now)));
-        let bounds = stated.within(earlier).unwrap_or_else(|_| {
+        let bounds = stated.intersect(earlier).unwrap_or_else(|_| {
             reached(Branch::ClockSpeedDoubted);
-            self.speed_doubted_until = now + DOUBTED_FOR;
+            self.speed_fault_until = now + FAULT_LASTS;
             stated
         });
 
@@ -80,25 +81,25 @@ impl LeaderClock {
 
     /// Wall clocks count only if the messages could have contradicted them.
     fn narrow(&mut self, bounds: Bounds, theirs: Reading, ours: Reading) -> Option<Bounds> {
-        let is_checked = bounds.upper.is_finite() && ours.steady >= self.speed_doubted_until;
+        let is_checked = bounds.upper.is_finite() && ours.steady >= self.speed_fault_until;
         if !is_checked {
             return None;
         }
 
         let (their_wall, our_wall) = (theirs.wall?, ours.wall?);
-        let (stated, error) =
-            (theirs.steady.as_secs_f64(), (their_wall.error + our_wall.error).as_secs_f64());
+        let stated = theirs.steady.as_secs_f64();
+        let error = (their_wall.error + our_wall.error).as_secs_f64();
         let spread = error * (1.0 + DRIFT);
         let by_wall = Bounds { lower: stated - spread, upper: stated + spread };
 
-        match by_wall.after(between(their_wall.unix, our_wall.unix)).within(bounds) {
+        match by_wall.after(between(their_wall.unix, our_wall.unix)).intersect(bounds) {
             Ok(narrowed) => {
-                self.wall_doubted.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed)
+                self.wall_fault.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed)
             }
             Err(gap) => {
                 reached(Branch::WallClockDoubted);
                 let difference = Duration::try_from_secs_f64(gap + error).unwrap_or(Duration::MAX);
-                self.wall_doubted = Some((ours.steady + DOUBTED_FOR, difference));
+                self.wall_fault = Some((ours.steady + FAULT_LASTS, difference));
                 None
             }
         }
@@ -107,8 +108,7 @@ impl LeaderClock {
     /// The bounds at a time of the member. None while nothing is known, or the speed of a clock is
     /// in doubt.
     pub fn at(&self, time: Duration) -> Option<Bounds> {
-        let (at, by_messages) =
-            self.by_messages.filter(|(at, _)| *at >= self.speed_doubted_until)?;
+        let (at, by_messages) = self.by_messages.filter(|(at, _)| *at >= self.speed_fault_until)?;
         let bounds = self.narrowed.unwrap_or(by_messages).after(between(at, time));
         if is_planted(Bug::MiddleOfBounds) && bounds.upper.is_finite() {
             let middle = bounds.lower.midpoint(bounds.upper);
@@ -117,12 +117,12 @@ impl LeaderClock {
         Some(bounds)
     }
 
-    pub fn doubt(&self, now: Duration) -> Option<Doubt> {
+    pub fn fault(&self, now: Duration) -> Option<ClockFault> {
         let wall = self
-            .wall_doubted
+            .wall_fault
             .filter(|(until, _)| now < *until)
-            .map(|(_, difference)| Doubt::Wall(difference));
-        (now < self.speed_doubted_until).then_some(Doubt::Speed).or(wall)
+            .map(|(_, difference)| ClockFault::Wall(difference));
+        (now < self.speed_fault_until).then_some(ClockFault::Speed).or(wall)
     }
 }
 
@@ -168,11 +168,12 @@ mod tests {
         }
 
         /// A statement arrives at a time.
-        fn state(&self, clock: &mut LeaderClock, arrives: f64) {
+        fn deliver_statement(&self, clock: &mut LeaderClock, arrives: f64) {
             let wall = |time: f64| {
                 self.clock_error.map(|error| WallTime { unix: ms(1e12 + time), error: ms(error) })
             };
-            let (sent, heard) = (arrives - self.to_member, arrives - self.to_member - 3.0);
+            let sent = arrives - self.to_member;
+            let heard = sent - 3.0;
             let theirs = Reading { steady: self.leader(sent), wall: wall(sent + self.offset) };
             let echo = (self.member(heard - self.to_leader), self.leader(heard));
             clock.hear(
@@ -185,7 +186,8 @@ mod tests {
         /// The clock after the statements of ten seconds.
         fn clock(&self) -> LeaderClock {
             let mut clock = LeaderClock::default();
-            (0..=2000).for_each(|number| self.state(&mut clock, f64::from(number) * 5.0));
+            (0..=2000)
+                .for_each(|number| self.deliver_statement(&mut clock, f64::from(number) * 5.0));
             clock
         }
     }
@@ -198,18 +200,19 @@ mod tests {
             let mut pair = Pair { speed: random.random_range(0.991..1.009), ..EVEN };
             pair.clock_error = random.random_bool(0.5).then_some(error);
 
-            let (mut clock, mut now) = (LeaderClock::default(), 0.0);
+            let mut clock = LeaderClock::default();
+            let mut now = 0.0;
             for _ in 0..100 {
-                (pair.to_member, pair.to_leader) =
-                    (random.random_range(0.1..200.0), random.random_range(0.1..200.0));
+                pair.to_member = random.random_range(0.1..200.0);
+                pair.to_leader = random.random_range(0.1..200.0);
                 pair.offset = random.random_range(-2.0 * error..2.0 * error);
                 now += random.random_range(0.0..50.0);
-                pair.state(&mut clock, now);
+                pair.deliver_statement(&mut clock, now);
 
                 let time = now + random.random_range(-500.0..500.0);
                 let Bounds { lower, upper } = clock.at(pair.member(time)).unwrap();
                 assert!((lower..=upper).contains(&pair.leader(time).as_secs_f64()));
-                assert_eq!(clock.doubt(pair.member(now)), None);
+                assert_eq!(clock.fault(pair.member(now)), None);
             }
         }
     }
@@ -228,18 +231,18 @@ mod tests {
         for offset in [-100.0, 100.0] {
             let mut pair = Pair { offset, clock_error: Some(1.0), ..EVEN };
             let mut clock = pair.clock();
-            let Some(Doubt::Wall(difference)) = clock.doubt(pair.member(10_000.0)) else {
+            let Some(ClockFault::Wall(difference)) = clock.fault(pair.member(10_000.0)) else {
                 panic!("{offset}")
             };
             assert!((ms(55.0)..=ms(100.0)).contains(&difference), "{difference:?}");
 
             pair.offset = 0.0;
-            for (now, is_doubted) in [(29_000.0, true), (31_000.0, false)] {
-                pair.state(&mut clock, now);
+            for (now, has_fault) in [(29_000.0, true), (31_000.0, false)] {
+                pair.deliver_statement(&mut clock, now);
                 let Bounds { lower, upper } = clock.at(pair.member(now)).unwrap();
                 assert_eq!(
-                    (clock.doubt(pair.member(now)).is_some(), upper - lower > 0.08),
-                    (is_doubted, is_doubted)
+                    (clock.fault(pair.member(now)).is_some(), upper - lower > 0.08),
+                    (has_fault, has_fault)
                 );
             }
         }
@@ -249,8 +252,13 @@ mod tests {
     fn a_clock_of_another_speed_gives_no_bounds() {
         for speed in [0.0, 0.97, 1.03] {
             let pair = Pair { speed, ..EVEN };
-            let (clock, now) = (pair.clock(), pair.member(10_000.0));
-            assert_eq!((clock.doubt(now), clock.at(now)), (Some(Doubt::Speed), None), "{speed}");
+            let clock = pair.clock();
+            let now = pair.member(10_000.0);
+            assert_eq!(
+                (clock.fault(now), clock.at(now)),
+                (Some(ClockFault::Speed), None),
+                "{speed}"
+            );
         }
     }
 }

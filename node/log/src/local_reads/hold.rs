@@ -23,7 +23,7 @@ struct State {
 }
 
 /// The times of a new statement.
-pub(super) struct Stated {
+pub(super) struct StatementTimes {
     pub last: LogId,
     pub release: Duration,
     pub until: Duration,
@@ -75,10 +75,10 @@ impl Hold {
     /// pass before its hold begins.
     pub(super) fn extend(
         &self,
-        state: impl FnOnce(bool) -> Option<(LogId, Duration)>,
-    ) -> Option<Stated> {
+        decide: impl FnOnce(bool) -> Option<(LogId, Duration)>,
+    ) -> Option<StatementTimes> {
         let mut held = self.state();
-        let (last, until) = state(held.pauses == 0)?;
+        let (last, until) = decide(held.pauses == 0)?;
         let before = held.steps.iter().rfind(|(earlier, _)| earlier.index < last.index);
         let release = before.map_or(Duration::ZERO, |(_, until)| *until);
 
@@ -87,12 +87,12 @@ impl Hold {
             Some((same, earlier)) if *same == last => *earlier = until,
             _ => held.steps.push_back((last, until)),
         }
-        Some(Stated { last, release, until })
+        Some(StatementTimes { last, release, until })
     }
 
     /// The leader is about to ask for a promise of this length. Returns the length that it may ask
     /// for.
-    pub(super) fn ask(&self, lasts: Duration) -> Duration {
+    pub(super) fn request_promise(&self, lasts: Duration) -> Duration {
         let mut state = self.state();
         if state.pauses > 0 {
             return Duration::ZERO;
@@ -103,17 +103,12 @@ impl Hold {
 
     /// Waits until all statements and promises have ended. Writes go on meanwhile.
     pub async fn pause(self: &Arc<Self>) -> Pause {
-        let (pause, end) = {
+        let end = {
             let mut state = self.state();
             state.pauses += 1;
-            (
-                Pause(self.clone()),
-                state
-                    .steps
-                    .back()
-                    .map_or(state.asked_until, |(_, until)| state.asked_until.max(*until)),
-            )
+            state.steps.back().map_or(state.asked_until, |(_, until)| state.asked_until.max(*until))
         };
+        let pause = Pause(self.clone());
         crate::time::outlast(&self.env, end).await;
         pause
     }
@@ -143,7 +138,8 @@ mod tests {
     fn an_entry_is_released_when_all_statements_without_it_have_ended() {
         SimWorld::run(1, |world| async move {
             let env = world.env("log");
-            let (hold, began) = (Hold::new(&env), env.steady_time());
+            let hold = Hold::new(&env);
+            let began = env.steady_time();
             // The last entry, the end of the statement, and the release of that entry. The hold
             // shrinks at entry 8.
             for (last, until, release) in [
@@ -169,18 +165,19 @@ mod tests {
     fn a_pause_begins_when_all_promises_have_ended() {
         SimWorld::run(2, |world| async move {
             let env = world.env("log");
-            let (hold, began) = (Arc::new(Hold::new(&env)), env.steady_time());
+            let hold = Arc::new(Hold::new(&env));
+            let began = env.steady_time();
             let may_hold =
                 || hold.extend(|may_hold| may_hold.then(|| (id(1), began + ms(60)))).is_some();
-            assert_eq!((hold.ask(ms(150)), may_hold()), (ms(150), true));
+            assert_eq!((hold.request_promise(ms(150)), may_hold()), (ms(150), true));
 
             let pause = hold.pause().await;
             assert_eq!(
-                (env.steady_time() - began, hold.ask(ms(150)), may_hold()),
+                (env.steady_time() - began, hold.request_promise(ms(150)), may_hold()),
                 (ms(150), ms(0), false)
             );
             drop(pause);
-            assert_eq!((hold.ask(ms(150)), may_hold()), (ms(150), true));
+            assert_eq!((hold.request_promise(ms(150)), may_hold()), (ms(150), true));
         });
     }
 }

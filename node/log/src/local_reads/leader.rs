@@ -1,7 +1,7 @@
 //! The leader's side of local reads: it renews its lease, makes statements, and sends them to all
 //! members.
 
-use super::lease::{Lease, RENEW_EVERY, STATE_EVERY};
+use super::lease::{Lease, RENEW_EVERY, STATEMENT_EVERY};
 use super::messages::{Reading, Renewal, Statement};
 use crate::consensus::commits::Commits;
 use crate::consensus::group::Group;
@@ -51,17 +51,18 @@ pub(crate) struct Term {
     hold: Duration,
     promise: Duration,
     /// Whether local reads were logged as in effect, and when that was last true.
-    is_logged: bool,
-    agreed_at: Duration,
+    logged_has_lease: bool,
+    log_was_current_at: Duration,
 }
 
 impl Term {
     /// Logs when local reads have begun or ended. A lost packet or a change of members is no news.
     fn log_change(&mut self, has_lease: bool, now: Duration) {
-        if has_lease == self.is_logged || self.agreed_at.is_zero() {
-            self.agreed_at = now;
-        } else if now > self.agreed_at + LOGGED_AFTER {
-            (self.is_logged, self.agreed_at) = (has_lease, now);
+        if has_lease == self.logged_has_lease || self.log_was_current_at.is_zero() {
+            self.log_was_current_at = now;
+        } else if now > self.log_was_current_at + LOGGED_AFTER {
+            self.logged_has_lease = has_lease;
+            self.log_was_current_at = now;
             match has_lease {
                 true => {
                     tracing::info!(
@@ -144,9 +145,11 @@ impl Leader {
     }
 
     fn start_tasks(self: &Arc<Self>, vote: Vote, members: BTreeMap<u64, LogNode>) -> Vec<Task> {
-        let (tasks, newest) = (self.group.env.tasks(), Arc::new(Newest::default()));
-        let mut started =
-            vec![tasks.serve("log.state", self.clone().keep_stating(vote, newest.clone()))];
+        let tasks = self.group.env.tasks();
+        let newest = Arc::new(Newest::default());
+        let mut started = vec![
+            tasks.serve("log.state", self.clone().keep_making_statements(vote, newest.clone())),
+        ];
         for (id, node) in members {
             started
                 .push(tasks.serve("log.renew", self.clone().keep_renewing(vote, id, node.clone())));
@@ -159,36 +162,36 @@ impl Leader {
     }
 
     /// Makes a statement with each flush, and regularly between them.
-    async fn keep_stating(self: Arc<Self>, vote: Vote, newest: Arc<Newest>) {
+    async fn keep_making_statements(self: Arc<Self>, vote: Vote, newest: Arc<Newest>) {
         let mut flushed = self.group.raft.watch_log_progress();
         loop {
             let on_disk = flushed
                 .get()
                 .filter(|point| point.vote == vote)
                 .and_then(|point| point.last_log_id);
-            if let Some(statement) = self.state(vote) {
+            if let Some(statement) = self.make_statement(vote) {
                 newest.update(|newest| *newest = Some(Statement { flushed: on_disk, ..statement }));
             }
 
-            let pause = if self.term().hold.is_zero() { RENEW_EVERY } else { STATE_EVERY };
+            let pause = if self.term().hold.is_zero() { RENEW_EVERY } else { STATEMENT_EVERY };
             if let Ok(Err(_stopped)) = self.group.env.timeout(pause, flushed.changed()).await {
                 return;
             }
         }
     }
 
-    fn state(&self, vote: Vote) -> Option<Statement> {
+    fn make_statement(&self, vote: Vote) -> Option<Statement> {
         let clock = Reading::now(&self.group.env, self.group.options.clock_error());
         let stated = self.group.hold.extend(|may_hold| {
             let leads = self.leads(vote)?;
-            Some((leads.last, self.until(vote, &leads, clock.steady, may_hold).unwrap_or_default()))
+            let until = self.statement_end(vote, &leads, clock.steady, may_hold);
+            Some((leads.last, until.unwrap_or_default()))
         })?;
-        let (last, release, until) = (stated.last.index, stated.release, stated.until);
         Some(Statement {
             clock,
-            last,
-            release,
-            until,
+            last: stated.last.index,
+            release: stated.release,
+            until: stated.until,
             flushed: None,
             released: self.commits.newest(),
             echo: None,
@@ -196,8 +199,15 @@ impl Leader {
     }
 
     /// The time up to which this leader can vouch for its log. None without a lease.
-    fn until(&self, vote: Vote, leads: &Leads, now: Duration, may_hold: bool) -> Option<Duration> {
-        let (me, write_time) = (self.group.id(), self.store.usual_write_time());
+    fn statement_end(
+        &self,
+        vote: Vote,
+        leads: &Leads,
+        now: Duration,
+        may_hold: bool,
+    ) -> Option<Duration> {
+        let me = self.group.id();
+        let write_time = self.store.usual_write_time();
         let mut term = self.term();
         term.hold = if may_hold {
             term.lease.hold(me, &leads.voters, write_time, now)
@@ -220,7 +230,7 @@ impl Leader {
         let mut renewals = FuturesUnordered::new();
         let mut sent_at = None;
         loop {
-            if self.take_turn(id, &mut sent_at) {
+            if self.mark_sent_if_due(id, &mut sent_at) {
                 renewals.push(self.renew(vote, id, &node));
             }
             let next = env.now() + RENEW_EVERY;
@@ -231,7 +241,7 @@ impl Leader {
 
     /// Whether the [pause](Lease::pause) since the last message of a kind has ended. If so, the
     /// next one begins now.
-    fn take_turn(&self, id: u64, sent_at: &mut Option<Duration>) -> bool {
+    fn mark_sent_if_due(&self, id: u64, sent_at: &mut Option<Duration>) -> bool {
         let now = self.group.env.steady_time();
         let is_due =
             sent_at.is_none_or(|sent_at| now >= sent_at + self.term().lease.pause(id, now));
@@ -244,8 +254,10 @@ impl Leader {
     async fn renew(&self, vote: Vote, id: u64, node: &LogNode) {
         let env = &self.group.env;
         let wanted = if self.may_bind_voters(vote) { self.term().promise } else { Duration::ZERO };
-        let body =
-            encode(&HeartbeatBody::Renew(Renewal { vote, lasts: self.group.hold.ask(wanted) }));
+        let body = encode(&HeartbeatBody::Renew(Renewal {
+            vote,
+            lasts: self.group.hold.request_promise(wanted),
+        }));
         let call = RaftHeartbeat { envelope: self.network.envelope(&node.node, id), body };
 
         let asked = env.steady_time();
@@ -263,9 +275,10 @@ impl Leader {
     /// Promises would delay the successor of a leader that is about to be replaced, or that does
     /// not hear their answers.
     fn may_bind_voters(&self, vote: Vote) -> bool {
-        let (now, within) = (self.group.env.now(), self.group.options.unheard_after());
+        let now = self.group.env.now();
+        let within = self.group.options.unheard_after();
         let is_leaving = self.leadership.has_stepped_down() || self.transfers.has_begun(&vote);
-        !is_leaving && self.leadership.answers().has_majority(now, within)
+        !is_leaving && self.leadership.acks().has_majority(now, within)
     }
 
     async fn keep_sending(
@@ -298,15 +311,17 @@ impl Leader {
             calls.push(peer.call(&open, CallOptions::default()).await?);
         }
 
-        let (mut seen, mut sent_at, mut turn) = (None, None, 0);
+        let mut seen = None;
+        let mut sent_at = None;
+        let mut next_stream = 0;
         loop {
             let statement =
                 newest.wait_for(|newest| if *newest == seen { None } else { *newest }).await;
             seen = Some(statement);
-            if self.take_turn(id, &mut sent_at) {
+            if self.mark_sent_if_due(id, &mut sent_at) {
                 let echo = self.term().lease.echo(id);
-                calls[turn].send(&encode(&Statement { echo, ..statement })).await?;
-                turn = (turn + 1) % STREAMS;
+                calls[next_stream].send(&encode(&Statement { echo, ..statement })).await?;
+                next_stream = (next_stream + 1) % STREAMS;
             }
         }
     }

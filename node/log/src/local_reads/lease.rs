@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The intervals of statements while entries are held, and of renewals.
-pub const STATE_EVERY: Duration = Duration::from_millis(5);
+pub const STATEMENT_EVERY: Duration = Duration::from_millis(5);
 pub const RENEW_EVERY: Duration = Duration::from_millis(20);
 /// What messages and timers may be later than the quickest ones.
 const SLACK: Duration = Duration::from_millis(4);
@@ -16,11 +16,11 @@ const HOLD_MAX: Duration = Duration::from_millis(400);
 const SILENT_AFTER: Duration = Duration::from_millis(200);
 /// A delay counts once it has lasted one to two times this long. Queues come and go, and distances
 /// stay.
-const LASTING: Duration = Duration::from_secs(2);
+const DELAY_WINDOW: Duration = Duration::from_secs(2);
 /// The link to a member has a queue if all round trips of a short time exceed the least one of a
 /// long time.
-const QUEUE_LASTS: Duration = Duration::from_millis(100);
-const DISTANCE_LASTS: Duration = Duration::from_secs(60);
+const QUEUE_WINDOW: Duration = Duration::from_millis(100);
+const DISTANCE_WINDOW: Duration = Duration::from_secs(60);
 /// The longest pause between two statements or renewals. It is shorter than [`SILENT_AFTER`].
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
@@ -36,26 +36,26 @@ struct Member {
     has_readers: bool,
     promised_until: Duration,
     echo: Option<Echo>,
-    round_trip: Least,
-    lag: Least,
+    round_trip: RecentMin,
+    lag: RecentMin,
     /// The round trip with the present queue of the link, and without any.
-    queued: Least,
-    distance: Least,
+    queued: RecentMin,
+    distance: RecentMin,
 }
 
 /// The least of some recent delays.
 #[derive(Default)]
-struct Least {
+struct RecentMin {
     since: Duration,
     newer: Option<Duration>,
     older: Option<Duration>,
 }
 
-impl Least {
+impl RecentMin {
     /// A delay is forgotten after one to two times `lasting`.
-    fn add(&mut self, now: Duration, delay: Duration, lasting: Duration) {
-        if now >= self.since + lasting {
-            *self = Least { since: now, newer: None, older: self.newer };
+    fn add(&mut self, now: Duration, delay: Duration, window: Duration) {
+        if now >= self.since + window {
+            *self = RecentMin { since: now, newer: None, older: self.newer };
         }
         self.newer = Some(self.newer.map_or(delay, |least| least.min(delay)));
     }
@@ -101,11 +101,11 @@ impl Lease {
         member.echo = Some(Echo { sent: promise.clock, heard: now });
 
         let round_trip = now.saturating_sub(asked);
-        member.round_trip.add(now, round_trip, LASTING);
-        member.queued.add(now, round_trip, QUEUE_LASTS);
-        member.distance.add(now, round_trip, DISTANCE_LASTS);
+        member.round_trip.add(now, round_trip, DELAY_WINDOW);
+        member.queued.add(now, round_trip, QUEUE_WINDOW);
+        member.distance.add(now, round_trip, DISTANCE_WINDOW);
         if let Some(lag) = promise.lag {
-            member.lag.add(now, lag, LASTING);
+            member.lag.add(now, lag, DELAY_WINDOW);
         }
     }
 
@@ -152,7 +152,7 @@ impl Lease {
         let lag = readers.filter_map(|member| member.lag.get()).max();
         let commit =
             self.to_majority(leader, voters, now).map(|round_trip| round_trip + write_time);
-        let reach = lag.map(|lag| lag + STATE_EVERY);
+        let reach = lag.map(|lag| lag + STATEMENT_EVERY);
         commit.max(reach).map_or(Duration::ZERO, |longest| (longest + SLACK).min(HOLD_MAX))
     }
 
@@ -263,7 +263,8 @@ mod tests {
 
     #[test]
     fn messages_pause_while_a_link_has_a_queue_or_is_silent() {
-        let (mut lease, mut now) = (lease([0; 3]), NOW);
+        let mut lease = lease([0; 3]);
+        let mut now = NOW;
         let mut pause_after = |round_trips: &[u64]| {
             for round_trip in round_trips {
                 now += RENEW_EVERY;
@@ -280,5 +281,4 @@ mod tests {
         assert_eq!(pause_after(&[84; 6000]), 0, "a longer route");
         assert_eq!(lease.pause(3, now), PAUSE_MAX);
     }
-
 }

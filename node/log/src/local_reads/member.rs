@@ -3,7 +3,7 @@
 //!
 //! A member without `local_reads` only releases entries.
 
-use super::bounds::{Doubt, LeaderClock};
+use super::bounds::{ClockFault, LeaderClock};
 use super::messages::{DRIFT, ProcessTime, Promise, Reading, Renewal, Statement};
 use crate::consensus::chosen::Flushed;
 use crate::consensus::commits::{Commits, Released};
@@ -27,11 +27,11 @@ pub(crate) struct Member {
     store: LogStore,
     commits: Arc<Commits>,
     process: u64,
-    heard: Watched<Option<Heard>>,
+    heard: Watched<Option<LeaderState>>,
 }
 
 /// What the newest leader has stated.
-struct Heard {
+struct LeaderState {
     leader: Name,
     clock: LeaderClock,
     /// By the end of a statement, its last entry.
@@ -64,7 +64,7 @@ impl Member {
         let echo = statement.echo.filter(|echo| echo.sent.process == self.process);
         self.heard.update(|heard| {
             heard.take_if(|heard| heard.vote().leader_id < vote.leader_id);
-            let heard = heard.get_or_insert_with(|| Heard::new(leader.clone(), vote));
+            let heard = heard.get_or_insert_with(|| LeaderState::new(leader.clone(), vote));
             if heard.vote() == vote {
                 let now = Reading::now(&self.group.env, clock_error);
                 heard.clock.hear(
@@ -102,15 +102,17 @@ impl Member {
     /// Answers a renewal. A member whose clock may be wrong promises nothing.
     pub fn promise(&self, Renewal { vote, lasts }: Renewal) -> Promise {
         let now = self.group.env.steady_time();
-        let (lag, doubt) = self.heard.read(|heard| {
+        let (lag, fault) = self.heard.read(|heard| {
             let heard = heard.as_ref().filter(|heard| heard.vote() == vote);
-            heard.map_or((None, None), |heard| (heard.lag, heard.clock.doubt(now)))
+            heard.map_or((None, None), |heard| (heard.lag, heard.clock.fault(now)))
         });
-        let takes_part = self.group.options.local_reads && doubt != Some(Doubt::Speed);
-        let lasts =
-            takes_part.then(|| self.store.promise(vote, lasts)).flatten().unwrap_or_default();
+        let takes_part = self.group.options.local_reads && fault != Some(ClockFault::Speed);
         let clock = ProcessTime { process: self.process, steady: now };
-        Promise { clock, lasts, lag: lag.filter(|_| takes_part) }
+        if !takes_part {
+            return Promise { clock, lasts: Duration::ZERO, lag: None };
+        }
+        let lasts = self.store.promise(vote, lasts).unwrap_or_default();
+        Promise { clock, lasts, lag }
     }
 
     /// What is wrong with the clocks, as far as the last statements show.
@@ -119,18 +121,24 @@ impl Member {
             let heard = heard.as_ref()?;
             Some(ClockWarning {
                 leader: heard.leader.clone(),
-                doubt: heard.clock.doubt(self.group.env.steady_time())?,
+                fault: heard.clock.fault(self.group.env.steady_time())?,
             })
         })
     }
 }
 
-impl Heard {
-    fn new(leader: Name, vote: Vote) -> Heard {
+impl LeaderState {
+    fn new(leader: Name, vote: Vote) -> LeaderState {
         let released =
             Released { flushed: Flushed { vote, last: None }, may_release: None, by_leader: None };
-        let (clock, statements, held) = Default::default();
-        Heard { leader, clock, statements, held, released, lag: None }
+        LeaderState {
+            leader,
+            clock: LeaderClock::default(),
+            statements: BTreeMap::new(),
+            held: BTreeMap::new(),
+            released,
+            lag: None,
+        }
     }
 
     fn vote(&self) -> Vote {
@@ -191,21 +199,21 @@ impl Heard {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClockWarning {
     leader: Name,
-    doubt: Doubt,
+    fault: ClockFault,
 }
 
 impl fmt::Display for ClockWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let leader = &self.leader;
-        match self.doubt {
-            Doubt::Speed => write!(
+        match self.fault {
+            ClockFault::Speed => write!(
                 f,
                 "its clock and that of the leader {leader} differ in speed by more than 1 %, or \
                  one of them has stood still. Some reads at `latest` may have been stale, and \
                  none is local here now. Check the clock sources of both machines, and do not \
                  suspend them"
             ),
-            Doubt::Wall(difference) => write!(
+            ClockFault::Wall(difference) => write!(
                 f,
                 "its wall clock and that of the leader {leader} differ by at least {} ms, which \
                  `[log] clock_error` does not allow. Some reads at `latest` may have been stale. \

@@ -35,7 +35,7 @@ use std::time::Duration;
 
 /// How often a simulator sees what this node would read. Few reads fall into the short time in
 /// which a wrong index is stale.
-const JUDGED_EVERY: Duration = Duration::from_millis(4);
+const SHOW_EVERY: Duration = Duration::from_millis(4);
 
 /// Both sides of a log node, which may lead or follow. Cheap to clone.
 #[derive(Clone)]
@@ -54,7 +54,7 @@ impl LocalReads {
     /// Shows a simulator what this node would read, for as long as the node runs.
     pub async fn show_to_simulator(self, env: Env, store: LogStore) {
         loop {
-            env.sleep(JUDGED_EVERY).await;
+            env.sleep(SHOW_EVERY).await;
             if let Some((epoch, index)) = store.epoch().zip(self.index(env.steady_time())) {
                 probe::may_read(epoch, LogIndex(index));
             }

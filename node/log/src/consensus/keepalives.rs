@@ -9,7 +9,7 @@
 //! hears the member, or no majority ([`super::answers`]), and the member acts as if it heard no
 //! leader.
 
-use super::answers::Answers;
+use super::acks::Acks;
 use super::group::Group;
 use super::leadership::Leadership;
 use super::messages::{HeartbeatBody, encode};
@@ -47,7 +47,7 @@ pub(crate) struct Keepalives {
 pub(crate) async fn run(keepalives: Keepalives) {
     let group = &keepalives.group;
     let mut changes = group.changes();
-    let mut led = None;
+    let mut led_under = None;
     loop {
         let (vote, members, voters) = {
             let metrics = changes.current();
@@ -62,11 +62,11 @@ pub(crate) async fn run(keepalives: Keepalives) {
                 metrics.membership_config.membership().get_joint_config().clone(),
             )
         };
-        let is_elected = !members.is_empty() && led.replace(vote) != Some(vote);
+        let is_elected = !members.is_empty() && led_under.replace(vote) != Some(vote);
         if is_elected {
-            *keepalives.leadership.answers() = Answers::default();
+            *keepalives.leadership.acks() = Acks::default();
         }
-        keepalives.leadership.answers().set_voters(group.id(), voters);
+        keepalives.leadership.acks().set_voters(group.id(), voters);
         // At once after an election: openraft would wait for the interval of its heartbeats.
         if is_elected && group.raft.trigger().heartbeat().await.is_err() {
             return;
@@ -98,7 +98,8 @@ impl Keepalives {
         id: u64,
         node: &Name,
     ) -> Result<(), CallError> {
-        let (env, every) = (&self.group.env, self.group.options.keepalive.min(KEEPALIVE));
+        let env = &self.group.env;
+        let every = self.group.options.keepalive.min(KEEPALIVE);
         let peer = self.network.peer(node, QUICK).await?;
         let body = encode(&HeartbeatBody::Keepalives(vote));
         let open = RaftHeartbeat { envelope: self.network.envelope(node, id), body };
@@ -126,14 +127,14 @@ impl Keepalives {
 
     /// Notes whether a member has answered since its last keepalive, and returns the content of the
     /// next one.
-    fn content(&self, id: u64, has_answered: bool) -> Bytes {
-        let (now, options) = (self.group.env.now(), &self.group.options);
-        let mut answers = self.leadership.answers();
-        if has_answered {
-            answers.add(id, now, self.group.timers().election_max);
+    fn content(&self, id: u64, has_acknowledged: bool) -> Bytes {
+        let now = self.group.env.now();
+        let mut acks = self.leadership.acks();
+        if has_acknowledged {
+            acks.add(id, now, self.group.timers().election_max);
         }
-        let within = options.unheard_after();
-        let is_heard = answers.has(id, now, within) && answers.has_majority(now, within);
+        let within = self.group.options.unheard_after();
+        let is_heard = acks.has_heard(id, now, within) && acks.has_majority(now, within);
         Bytes::from_static(if is_heard { &[] } else { UNHEARD })
     }
 }

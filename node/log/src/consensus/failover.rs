@@ -34,11 +34,11 @@ use tokio::time::Instant;
 
 /// If a timer fires this much too late, the machine was busy, and messages of the leader may be
 /// waiting.
-const LATE: Duration = Duration::from_millis(10);
+const TIMER_DELAY_MAX: Duration = Duration::from_millis(10);
 /// For this many keepalives, a report counts. It is repeated as long as the leader is missed.
-const REPORT_LASTS: u32 = 5;
+const REPORT_LASTS_KEEPALIVES: u32 = 5;
 /// After this many leases, the leader is left to elections.
-const LEASES: u32 = 4;
+const GIVE_UP_AFTER_LEASES: u32 = 4;
 
 /// A voter no longer hears the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ pub struct Missed {
 }
 
 /// See the top of this file.
-pub(crate) struct Succession {
+pub(crate) struct Failover {
     group: Group,
     network: Network,
     store: LogStore,
@@ -72,7 +72,7 @@ struct State {
     replaced: Option<Vote>,
 }
 
-impl Succession {
+impl Failover {
     pub fn new(
         group: Group,
         network: Network,
@@ -91,20 +91,21 @@ impl Succession {
     /// A voter misses the leader.
     pub fn hear(&self, voter: u64, report: Missed) {
         let now = self.group.env.now();
-        let until = now + self.group.options.keepalive * REPORT_LASTS;
+        let until = now + self.group.options.keepalive * REPORT_LASTS_KEEPALIVES;
         let witnesses = self.group.witnesses();
         let mut state = self.state();
         state.missed.insert(voter, (report, until));
         state.missed.retain(|_, (_, until)| *until >= now);
         let Some((own, _)) = state.missed.get(&self.group.id()).cloned() else { return };
-        let still_missed = self.leadership.silence() >= self.patience()
+        let still_missed = self.leadership.silence() >= self.silence_limit()
             || self.leadership.hearing() == Hearing::Cut;
         if !still_missed || state.replaced == Some(own.vote) || self.store.vote() != Some(own.vote)
         {
             return;
         }
-        let same = state.missed.iter().filter(|(_, (report, _))| report.vote == own.vote);
-        let reports: BTreeMap<u64, &Missed> = same.map(|(id, (report, _))| (*id, report)).collect();
+        let of_same_leader = state.missed.iter().filter(|(_, (report, _))| report.vote == own.vote);
+        let reports: BTreeMap<u64, &Missed> =
+            of_same_leader.map(|(id, (report, _))| (*id, report)).collect();
         let last = self.store.state().last;
         let choose = |voters: &[BTreeSet<u64>]| successor(&reports, voters, &witnesses);
         let chosen = last.and_then(|last| self.store.with_voters(last, |_, voters| choose(voters)));
@@ -113,14 +114,14 @@ impl Succession {
         drop(state);
         self.transfers.replace_leader(chosen);
         if chosen == self.group.id() {
-            let patience = self.patience();
+            let limit = self.silence_limit();
             tracing::info!(
-                "a majority of the voters misses the leader, this node after {patience:.0?}: it \
+                "a majority of the voters misses the leader, this node after {limit:.0?}: it \
                  stands for election"
             );
             let Group { raft, clock, .. } = self.group.clone();
             let store = self.store.clone();
-            self.network.set_succeeds(true);
+            self.network.set_failover(true);
             let stand = async move {
                 // Its vote would wait for that anyway, while the timer of the election ran.
                 store.end_promises(own.vote).await;
@@ -143,7 +144,7 @@ impl Succession {
 
     /// How long the leader may be silent before it is missed: four keepalives and a half, or longer
     /// if it has lately paused for longer.
-    fn patience(&self) -> Duration {
+    fn silence_limit(&self) -> Duration {
         let options = &self.group.options;
         let pause = self.leadership.longest_pause();
         options.missed_after().max(pause * 3 / 2).min(self.group.timers().election_max)
@@ -172,41 +173,42 @@ impl Succession {
                 envelope: self.network.envelope(&voter.node, id),
                 body: body.clone(),
             };
-            let (network, within) = (self.network.clone(), self.group.timers().election_max);
-            let tell = async move {
+            let network = self.network.clone();
+            let within = self.group.timers().election_max;
+            let reporting = async move {
                 if let Err(e) = network.ask(&voter.node, &message, within).await {
                     tracing::debug!("{voter} was not told that the leader is missed: {e}");
                 }
             };
-            self.group.env.tasks().serve("log.missed", tell).detach();
+            self.group.env.tasks().serve("log.missed", reporting).detach();
         }
         self.hear(self.group.id(), report);
     }
 }
 
 /// Watches the leader.
-pub(crate) async fn run(succession: Arc<Succession>) {
-    let Succession { group, leadership, .. } = &*succession;
-    let (env, options) = (&group.env, &group.options);
+pub(crate) async fn run(failover: Arc<Failover>) {
+    let Failover { group, leadership, .. } = &*failover;
+    let Group { env, options, .. } = group;
     loop {
         let heard = leadership.last_heard();
-        let (Some(last), Some(vote)) = (heard, succession.followed()) else {
+        let (Some(last), Some(vote)) = (heard, failover.followed()) else {
             env.sleep(group.timers().election_min).await;
             continue;
         };
-        let due = last + succession.patience();
+        let due = last + failover.silence_limit();
         env.sleep_until(due).await;
-        if env.now() > due + LATE {
+        if env.now() > due + TIMER_DELAY_MAX {
             env.sleep(options.keepalive).await;
         }
-        if leadership.last_heard() != heard || succession.store.vote() != Some(vote) {
+        if leadership.last_heard() != heard || failover.store.vote() != Some(vote) {
             continue;
         }
-        if leadership.silence() > group.timers().election_max * LEASES {
+        if leadership.silence() > group.timers().election_max * GIVE_UP_AFTER_LEASES {
             env.sleep(group.timers().election_max).await;
             continue;
         }
-        succession.report(vote);
+        failover.report(vote);
         env.sleep(options.keepalive).await;
     }
 }
@@ -219,10 +221,10 @@ fn successor(
     voters: &[BTreeSet<u64>],
     witnesses: &BTreeSet<u64>,
 ) -> Option<u64> {
-    let votes = |id: &u64| voters.iter().any(|set| set.contains(id));
-    let able = missed.iter().filter(|(id, report)| report.may_lead && votes(id));
-    let (id, best) =
-        able.max_by_key(|(id, report)| (report.last, !witnesses.contains(id), Reverse(**id)))?;
+    let is_voter = |id: &u64| voters.iter().any(|set| set.contains(id));
+    let candidates = missed.iter().filter(|(id, report)| report.may_lead && is_voter(id));
+    let (id, best) = candidates
+        .max_by_key(|(id, report)| (report.last, !witnesses.contains(id), Reverse(**id)))?;
     is_majority(voters, |voter| missed.get(voter).is_some_and(|report| report.last <= best.last))
         .then_some(*id)
 }
@@ -250,7 +252,7 @@ mod tests {
     fn a_day_of_packet_loss_causes_no_election() {
         const JITTER_MS: f64 = 10.0;
         let keepalive = Timers::default().keepalive.as_secs_f64() * 1000.0;
-        let patience = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
+        let silence_limit = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
         let mut random = StdRng::seed_from_u64(1);
         // When each voter misses the leader, and its reports count.
         let mut missed = [Vec::new(), Vec::new()];
@@ -261,10 +263,10 @@ mod tests {
                     continue;
                 }
                 let arrived = message as f64 * keepalive + random.random_range(0.0..JITTER_MS);
-                if arrived - last > patience {
+                if arrived - last > silence_limit {
                     voter.push((
-                        last + patience,
-                        arrived + keepalive * f64::from(REPORT_LASTS) + 150.0,
+                        last + silence_limit,
+                        arrived + keepalive * f64::from(REPORT_LASTS_KEEPALIVES) + 150.0,
                     ));
                 }
                 last = arrived;
@@ -320,7 +322,8 @@ mod tests {
             assert_eq!(successor(&reports, &voters, &BTreeSet::new()), expected, "{what}");
         }
         let with_witness = |last| {
-            let (witness, other) = (missed(last, true), missed(7, true));
+            let witness = missed(last, true);
+            let other = missed(7, true);
             successor(&[(2, &witness), (3, &other)].into(), &[[1, 2, 3].into()], &[2].into())
         };
         assert_eq!(

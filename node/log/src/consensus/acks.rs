@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 /// See the top of this file.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub(crate) struct Acks {
     /// The Raft id of the leader.
     me: u64,
     /// While the voters change, there are two sets.
@@ -26,23 +26,24 @@ struct Member {
     resumed: Option<Instant>,
 }
 
-impl Answers {
+impl Acks {
     /// The node `me` leads these voters.
     pub fn set_voters(&mut self, me: u64, voters: Vec<BTreeSet<u64>>) {
-        (self.me, self.voters) = (me, voters);
+        self.me = me;
+        self.voters = voters;
     }
 
     /// A member has acknowledged a packet. A silence of `long` or more before it is remembered.
-    pub fn add(&mut self, member: u64, now: Instant, long: Duration) {
+    pub fn add(&mut self, member: u64, now: Instant, long_silence: Duration) {
         let member = self.members.entry(member).or_insert(Member { last: now, resumed: None });
-        if now.duration_since(member.last) >= long {
+        if now.duration_since(member.last) >= long_silence {
             member.resumed = Some(now);
         }
         member.last = now;
     }
 
     /// Whether a member was heard within this time.
-    pub fn has(&self, member: u64, now: Instant, within: Duration) -> bool {
+    pub fn has_heard(&self, member: u64, now: Instant, within: Duration) -> bool {
         self.members.get(&member).is_some_and(|member| now.duration_since(member.last) < within)
     }
 
@@ -50,14 +51,14 @@ impl Answers {
     /// heard.
     pub fn has_majority(&self, now: Instant, within: Duration) -> bool {
         self.voters.is_empty()
-            || is_majority(&self.voters, |id| *id == self.me || self.has(*id, now, within))
+            || is_majority(&self.voters, |id| *id == self.me || self.has_heard(*id, now, within))
     }
 
     /// Whether a member is not in a long silence, and has not just ended one.
-    pub fn is_steady(&self, member: u64, now: Instant, long: Duration) -> bool {
+    pub fn is_steady(&self, member: u64, now: Instant, long_silence: Duration) -> bool {
         let resumed = self.members.get(&member).and_then(|member| member.resumed);
-        self.has(member, now, long)
-            && resumed.is_none_or(|resumed| now.duration_since(resumed) >= long)
+        self.has_heard(member, now, long_silence)
+            && resumed.is_none_or(|resumed| now.duration_since(resumed) >= long_silence)
     }
 }
 
@@ -69,20 +70,21 @@ mod tests {
 
     #[test]
     #[allow(clippy::disallowed_methods, reason = "any instant will do")]
-    fn a_leader_needs_answers_from_each_set_of_voters() {
+    fn a_leader_needs_acks_from_each_set_of_voters() {
         let began = Instant::now();
-        let (at, within) = (|ms| began + Duration::from_millis(ms), Duration::from_millis(120));
-        let mut answers = Answers::default();
-        answers.set_voters(1, vec![[1, 2, 3].into(), [1, 4, 5].into()]);
-        answers.add(2, at(0), LONG);
-        answers.add(9, at(0), LONG);
-        assert!(!answers.has_majority(at(0), within), "a learner does not count");
-        answers.add(4, at(50), LONG);
-        assert_eq!([119, 120].map(|ms| answers.has_majority(at(ms), within)), [true, false]);
+        let at = |ms| began + Duration::from_millis(ms);
+        let within = Duration::from_millis(120);
+        let mut acks = Acks::default();
+        acks.set_voters(1, vec![[1, 2, 3].into(), [1, 4, 5].into()]);
+        acks.add(2, at(0), LONG);
+        acks.add(9, at(0), LONG);
+        assert!(!acks.has_majority(at(0), within), "a learner does not count");
+        acks.add(4, at(50), LONG);
+        assert_eq!([119, 120].map(|ms| acks.has_majority(at(ms), within)), [true, false]);
 
-        assert_eq!([299, 300].map(|ms| answers.is_steady(2, at(ms), LONG)), [true, false]);
-        answers.add(2, at(350), LONG);
-        answers.add(2, at(600), LONG);
-        assert_eq!([649, 650].map(|ms| answers.is_steady(2, at(ms), LONG)), [false, true]);
+        assert_eq!([299, 300].map(|ms| acks.is_steady(2, at(ms), LONG)), [true, false]);
+        acks.add(2, at(350), LONG);
+        acks.add(2, at(600), LONG);
+        assert_eq!([649, 650].map(|ms| acks.is_steady(2, at(ms), LONG)), [false, true]);
     }
 }
