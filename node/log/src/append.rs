@@ -35,7 +35,7 @@ use beam_wire::ids::{LogIndex, Name};
 use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposals};
 use beam_wire::probe;
 use beam_wire::quic::Handle;
-use queue::{Line, PendingAnswer, Queue};
+use queue::{ClassQueue, PendingAnswer, Queue};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,7 +106,7 @@ pub(super) async fn append(
                 // This node has the entries up to an answer, unless the leader has given that, with
                 // a mark of its own.
                 let newest_mark =
-                    LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
+                    LogIndex(readiness.store.newest_mark().max(queue.newest_leader_mark()));
                 call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark })
                     .await?;
             }
@@ -152,7 +152,7 @@ pub(super) async fn append(
 /// Passes queued proposals to the leader, for as long as the node runs.
 pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
     let Appends { group, readiness, transfers, voter_reports, .. } = &appends;
-    let queue = appends.line();
+    let queue = appends.class_queue();
     let mut changes = transfers.changes();
     loop {
         queue.filled().await;
@@ -176,14 +176,14 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
             Leader::ThisNode => {
                 tokio::select! { biased;
                     _ = readiness.bootstrap.initialized() => {}
-                    runs = changes.changed() => check_runs(runs)?,
+                    raft_runs = changes.changed() => check_raft_runs(raft_runs)?,
                 }
             }
             Leader::Other { id, node } => {
                 let ended = appends.forward(id, &node.node).await;
                 queue.set_connected_to(None);
                 match ended {
-                    Ok(runs) => check_runs(runs)?,
+                    Ok(raft_runs) => check_raft_runs(raft_runs)?,
                     Err(e) => {
                         if e.code == Code::Storage {
                             queue.refuse(
@@ -195,7 +195,7 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
                         // Do not redial at once, but follow a new leader at once.
                         let pause = group.env.sleep(REFUSED_PAUSE * 5);
                         tokio::select! { biased;
-                            runs = changes.changed() => check_runs(runs)?,
+                            raft_runs = changes.changed() => check_raft_runs(raft_runs)?,
                             _ = pause => {}
                         }
                     }
@@ -205,19 +205,19 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
                 if !transfers.is_to_this_node() {
                     appends.refuse_forwarded(None);
                 }
-                check_runs(changes.changed().await)?;
+                check_raft_runs(changes.changed().await)?;
             }
         }
     }
 }
 
-fn check_runs(runs: bool) -> Result<(), LogCallError> {
-    if runs { Ok(()) } else { Err(stopped("Raft has stopped")) }
+fn check_raft_runs(raft_runs: bool) -> Result<(), LogCallError> {
+    if raft_runs { Ok(()) } else { Err(stopped("Raft has stopped")) }
 }
 
 impl Appends {
-    fn line(&self) -> &Line {
-        self.queue.line(self.class)
+    fn class_queue(&self) -> &ClassQueue {
+        self.queue.of_class(self.class)
     }
 
     /// Waits for the oldest answer, at most until its deadline. That of a bulk entry moves while
@@ -249,7 +249,8 @@ impl Appends {
     /// proposals. Its entries may still reach the voters, which cannot agree on the newest log, and
     /// so on a successor, while their logs grow.
     fn has_just_lost_majority(&self) -> bool {
-        let (now, options) = (self.group.env.now(), &self.group.options);
+        let now = self.group.env.now();
+        let options = &self.group.options;
         let answers = self.leadership.answers();
         !answers.has_majority(now, options.unheard_after())
             && answers.has_majority(now, self.group.timers().election_max)
@@ -274,7 +275,7 @@ impl Appends {
         match self.group.leader() {
             // A node still names its last leader when the quorum is lost.
             Leader::Other { node, .. }
-                if !quorum.is_lost() && !self.line().is_connected_to(&node.node) =>
+                if !quorum.is_lost() && !self.class_queue().is_connected_to(&node.node) =>
             {
                 LogCallError::LeaderUnreachable {
                     me: self.group.options.node.clone(),
@@ -296,6 +297,7 @@ impl Appends {
     /// nodes must find the leader themselves.
     fn refuse_forwarded(&self, leader: Option<Name>) {
         let me = self.group.options.node.clone();
-        self.line().refuse(|proposal| proposal.forwarded, &LogCallError::NotLeader { me, leader });
+        self.class_queue()
+            .refuse(|proposal| proposal.forwarded, &LogCallError::NotLeader { me, leader });
     }
 }

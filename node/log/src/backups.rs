@@ -6,7 +6,7 @@
 pub(crate) mod fence;
 mod table;
 
-use super::place::Places;
+use super::place::PlaceChecker;
 use super::readiness::Readiness;
 use crate::storage::marker_file::MarkerFile;
 use beam_disk::Disk;
@@ -21,7 +21,7 @@ use beam_wire::{CallError, Code, LogIndex, Timestamp, Version};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
-use table::{Now, Save, Table, restores};
+use table::{Now, Save, Table, can_restore};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -86,16 +86,16 @@ impl KnownBackups {
     /// Answers [`LogBackupUpdate`].
     pub async fn update(
         &self,
-        places: &Places,
+        checker: &PlaceChecker,
         update: LogBackupUpdate,
     ) -> Result<DetailedBackups, CallError> {
-        let before = self.details(&places.readiness);
+        let before = self.details(&checker.readiness);
         match update {
             LogBackupUpdate::Report(report, place, activity) => {
-                self.report(places, report, place, activity).await?
+                self.report(checker, report, place, activity).await?
             }
             LogBackupUpdate::Ownership(url, ownership) => {
-                self.adopt(&places.readiness, url, ownership).await?
+                self.adopt(&checker.readiness, url, ownership).await?
             }
             LogBackupUpdate::Drill(url, drill) => {
                 self.known.update(|table| {
@@ -130,9 +130,9 @@ impl KnownBackups {
     /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated,
     /// only this file shows a later writer that the backup's newest entry is of this cluster.
     pub async fn save_settled_progress(self: Arc<Self>) {
-        let of_report = |report: &BackupReport| (report.archived, report.restorable.is_some());
+        let progress_of = |report: &BackupReport| (report.archived, report.restorable.is_some());
         let progress = |table: &Table| {
-            Vec::from_iter(table.reports.values().map(|known| of_report(&known.report)))
+            Vec::from_iter(table.reports.values().map(|known| progress_of(&known.report)))
         };
         let mut saved = self.known.read(progress);
         loop {
@@ -163,7 +163,7 @@ impl KnownBackups {
         loop {
             let seen = self.known.version();
             let backups = self.details(readiness).backups;
-            if backups.iter().any(|backup| restores(&backup.status.report, version, &epochs)) {
+            if backups.iter().any(|backup| can_restore(&backup.status.report, version, &epochs)) {
                 return Ok(());
             }
             if backups.iter().all(|backup| backup.refusal.is_some()) {
@@ -187,13 +187,13 @@ impl KnownBackups {
     /// this log has them.
     async fn report(
         &self,
-        places: &Places,
+        checker: &PlaceChecker,
         mut report: BackupReport,
         place: Option<Place>,
         activity: WriterActivity,
     ) -> Result<(), CallError> {
         if let Some(place) = place.or(report.archived.map(Place::of))
-            && !self.is_in_log(places, place).await
+            && !self.is_in_log(checker, place).await
         {
             report.archived = None;
             report.restorable = None;
@@ -202,11 +202,11 @@ impl KnownBackups {
         self.save(self.known.update(|table| table.report(report, activity, now))?).await
     }
 
-    async fn is_in_log(&self, places: &Places, place: Place) -> bool {
+    async fn is_in_log(&self, checker: &PlaceChecker, place: Place) -> bool {
         if is_planted(Bug::UnprovedPlaceArchived) {
             return true;
         }
-        matches!(self.env.timeout(PROVED_WITHIN, Box::pin(places.check(place))).await, Ok(Ok(())))
+        matches!(self.env.timeout(PROVED_WITHIN, Box::pin(checker.check(place))).await, Ok(Ok(())))
     }
 
     async fn adopt(

@@ -17,7 +17,7 @@ use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use std::sync::Arc;
 
 /// The checks between two regular reports. A change is reported at the next check, within 20 ms.
-const CHECKS: u32 = 5;
+const CHECKS_PER_REPORT: u32 = 5;
 
 /// The dependencies of the reports.
 pub(super) struct Contact {
@@ -31,12 +31,12 @@ pub(super) struct Contact {
 impl Contact {
     /// Makes the reports, for all callers together.
     pub async fn run(self) {
-        for check in (0..CHECKS).cycle() {
+        for check in (0..CHECKS_PER_REPORT).cycle() {
             let in_contact = self.is_in_contact();
             self.reports.send_if_modified(|last| {
                 std::mem::replace(last, in_contact) != in_contact || check == 0
             });
-            self.group.env.sleep(CONTACT_EVERY / CHECKS).await;
+            self.group.env.sleep(CONTACT_EVERY / CHECKS_PER_REPORT).await;
         }
     }
 

@@ -8,7 +8,7 @@ use super::contact::Contact;
 use super::forward::Forwarder;
 use super::identity::Identity;
 use super::outage::Outage;
-use super::place::Places;
+use super::place::PlaceChecker;
 use super::readiness::Readiness;
 use super::repairs::KnownRepairs;
 use super::status::Status;
@@ -187,8 +187,8 @@ impl Log {
         }
     }
 
-    pub fn places(&self) -> Places {
-        Places {
+    pub fn place_checker(&self) -> PlaceChecker {
+        PlaceChecker {
             group: self.group.clone(),
             readiness: self.readiness.clone(),
             identity: self.identity.clone(),

@@ -136,7 +136,7 @@ impl Forwarder {
                 }
                 Leader::Unknown if call.is_forwarded() => return Err(self.not_leader(None)),
                 Leader::Other { id, node } => tokio::select! { biased;
-                    goes_on = self.replaced(id) => if !goes_on {
+                    raft_runs = self.replaced(id) => if !raft_runs {
                         return Err(LogCallError::Stopped { why: "Raft has stopped".into() }.into());
                     },
                     answer = self.ask(&node.node, call, deadline) => match answer {

@@ -54,7 +54,7 @@ enum Found {
     /// survivor, it would make up another.
     Known(Lineage),
     /// From the entry that made the members what they are.
-    MadeUp(Lineage, MembersAt),
+    Derived(Lineage, MembersAt),
 }
 
 /// What this node knows of where its log comes from.
@@ -70,7 +70,8 @@ impl Identity {
         disk: Arc<dyn Disk>,
         store: &LogStore,
     ) -> Result<Identity, StoreError> {
-        let (files, is_empty) = (disk.clone(), store.is_pristine());
+        let files = disk.clone();
+        let is_empty = store.is_pristine();
         let read = move || match is_empty {
             // The file of a log that was rebuilt. This one may become another.
             true => lineage_file::remove(&*files).map(|()| None),
@@ -99,9 +100,10 @@ impl Identity {
         // In a task: a caller that gives up must not release the lock while the file is being
         // written.
         let (done, saved) = oneshot::channel();
-        let (identity, of_task) = (self.clone(), group.clone());
+        let identity = self.clone();
+        let task_group = group.clone();
         let save = async move {
-            let result = identity.decide(&of_task, Found::Known(lineage)).await;
+            let result = identity.decide(&task_group, Found::Known(lineage)).await;
             // The caller may have given up. It then learns the result from its next attempt.
             done.send(result).ok();
         };
@@ -120,8 +122,8 @@ impl Identity {
         let _deciding = self.deciding.lock().await;
         let lineage = match found {
             _ if self.get().is_some() => return Ok(()),
-            Found::MadeUp(_, at) if members(group).0 != at => return Ok(()),
-            Found::Known(lineage) | Found::MadeUp(lineage, _) => lineage,
+            Found::Derived(_, at) if members(group).0 != at => return Ok(()),
+            Found::Known(lineage) | Found::Derived(lineage, _) => lineage,
         };
         let disk = self.disk.clone();
         group.env.blocking(move || lineage_file::write(&*disk, &lineage)).await?;
@@ -146,7 +148,7 @@ pub(super) async fn find(
             Some((origin, _)) => {
                 Some(Found::Known(Lineage { log: LogIdentity(origin.boot), base: None }))
             }
-            None => of_members(&network, &readiness.store, at, others).await,
+            None => ask_members(&network, &readiness.store, at, others).await,
         };
         if let Some(found) = found
             && let Err(e) = identity.decide(&group, found).await
@@ -185,7 +187,7 @@ pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origi
     None
 }
 
-async fn of_members(
+async fn ask_members(
     network: &Network,
     store: &LogStore,
     at: MembersAt,
@@ -207,7 +209,10 @@ async fn of_members(
             None => all_agree = false,
         }
     }
-    let hash = blake3::hash(&codec::encode(&at.filter(|_| all_agree)?));
+    if !all_agree {
+        return None;
+    }
+    let hash = blake3::hash(&codec::encode(&at?));
     let number = hash.as_bytes().first_chunk().expect("a hash has 32 bytes");
-    Some(Found::MadeUp(Lineage { log: LogIdentity(u64::from_le_bytes(*number)), base: None }, at))
+    Some(Found::Derived(Lineage { log: LogIdentity(u64::from_le_bytes(*number)), base: None }, at))
 }

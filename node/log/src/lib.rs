@@ -202,7 +202,7 @@ impl LogRole {
         self.log.leader_tasks.lock().expect("no holder panics").clear();
 
         // Nothing runs any more, or it would not end. The next start recovers as after a crash.
-        if self.log.outage.is_so() {
+        if self.log.outage.is_active() {
             return;
         }
         // openraft may be waiting for room on a full disk, and would not end.

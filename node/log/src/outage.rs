@@ -46,7 +46,7 @@ impl Outage {
         Self { cause: LogTypes::watch_channel(None).0 }
     }
 
-    pub fn is_so(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         self.cause.borrow_watched().is_some()
     }
 
@@ -87,7 +87,8 @@ impl Outage {
         let mut causes = self.cause.subscribe();
         loop {
             let cause = causes.borrow_and_update().clone();
-            match cause.filter(|_| kind != LogStatus) {
+            match cause {
+                _ if kind == LogStatus => {}
                 Some(Cause::Failed(outage)) => return outage.refusal,
                 Some(Cause::Hangs) if !is_raft => {
                     return CallError::elsewhere(

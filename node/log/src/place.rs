@@ -36,7 +36,7 @@ const ARRIVES_WITHIN: Duration = Duration::from_millis(100);
 const SKIPPED_MAX: u64 = 64;
 
 /// The dependencies of a proof.
-pub(super) struct Places {
+pub(super) struct PlaceChecker {
     pub group: Group,
     pub readiness: Readiness,
     pub identity: Arc<Identity>,
@@ -46,7 +46,7 @@ pub(super) struct Places {
 
 /// What a log node has, as far as it concerns one place.
 #[derive(Clone, Debug)]
-struct Held {
+struct LocalLog {
     log: Option<LogIdentity>,
     epoch: Epoch,
     epochs: Vec<EpochStart>,
@@ -62,18 +62,18 @@ struct Held {
     first_format: Option<u16>,
 }
 
-impl Places {
+impl PlaceChecker {
     /// Waits until it is known whether a reader may continue after its place.
     pub async fn check(&self, place: Place) -> Result<(), CallError> {
         let mut newest = self.commits.watch();
         let mut end = pin!(self.end_before(place.version.index));
         loop {
             drop(newest.borrow_and_update());
-            let held = self.held(&place).await?;
-            match standing(&place, &held) {
+            let local = self.local_log(&place).await?;
+            match standing(&place, &local) {
                 // Reading the next entry reports the truncation.
                 Standing::Holds | Standing::Truncated => return Ok(()),
-                Standing::Lost => return Err(lost(&place, &held)),
+                Standing::Lost => return Err(lost_error(&place, &local)),
                 // A recovery may have replaced the epoch of this node, which does not know it yet.
                 Standing::Newer => return self.readiness.check_epoch(Some(place.version.epoch)),
                 Standing::Foreign => {
@@ -83,7 +83,7 @@ impl Places {
                     } else {
                         CallError::elsewhere
                     };
-                    return Err(refuse(Code::WrongEpoch, foreign(&place, &held)));
+                    return Err(refuse(Code::WrongEpoch, foreign_message(&place, &local)));
                 }
                 Standing::NotYet => {}
             }
@@ -93,9 +93,9 @@ impl Places {
                         CallError::elsewhere(Code::Unavailable, "this log node has stopped")
                     })?;
                 }
-                end = &mut end => return Err(match place.version.epoch < held.epoch {
-                    true => lost(&place, &held),
-                    false => CallError::never(Code::WrongEpoch, ahead(&place, end)),
+                end = &mut end => return Err(match place.version.epoch < local.epoch {
+                    true => lost_error(&place, &local),
+                    false => CallError::never(Code::WrongEpoch, ahead_message(&place, end)),
                 }),
             }
         }
@@ -129,7 +129,7 @@ impl Places {
         let mut standings = Vec::new();
         if self.readiness.epochs().is_ok() {
             for place in &call.places {
-                standings.push(standing(place, &self.held(place).await?));
+                standings.push(standing(place, &self.local_log(place).await?));
             }
         }
         let (lineage, members_at) = self.identity.report(&self.group).await;
@@ -170,8 +170,9 @@ impl Places {
         .await
     }
 
-    async fn held(&self, place: &Place) -> Result<Held, CallError> {
-        let (epoch, epochs) = (self.readiness.epoch()?, self.readiness.epochs()?);
+    async fn local_log(&self, place: &Place) -> Result<LocalLog, CallError> {
+        let epoch = self.readiness.epoch()?;
+        let epochs = self.readiness.epochs()?;
         // Read first: an entry that is found afterwards, and is not beyond this, is the committed
         // one.
         let committed = self.commits.newest().map(LogIndex);
@@ -195,7 +196,7 @@ impl Places {
             .or(state.purged.filter(|purged| purged.index == index.0));
         let log = self.identity.get().map(|lineage| lineage.log);
         let first = LogIndex(state.first);
-        Ok(Held {
+        Ok(LocalLog {
             log,
             epoch,
             epochs,
@@ -213,38 +214,38 @@ impl Places {
     }
 }
 
-fn standing(place: &Place, held: &Held) -> Standing {
-    if is_planted(Bug::NewLogUnderOldViews) && place.version.epoch == held.epoch {
+fn standing(place: &Place, local: &LocalLog) -> Standing {
+    if is_planted(Bug::NewLogUnderOldViews) && place.version.epoch == local.epoch {
         return Standing::Holds;
     }
     let Version { epoch, index } = place.version;
-    let same_leader = place.leader.zip(held.leader).map(|(theirs, ours)| theirs == ours);
-    let is_same_entry = same_leader == Some(true) && !held.has_other_proposal;
-    let is_other_log = place.log.zip(held.log).is_some_and(|(theirs, ours)| theirs != ours);
-    if (is_other_log && !is_same_entry) || is_older_than_log(place, held) {
+    let same_leader = place.leader.zip(local.leader).map(|(theirs, ours)| theirs == ours);
+    let is_same_entry = same_leader == Some(true) && !local.has_other_proposal;
+    let is_other_log = place.log.zip(local.log).is_some_and(|(theirs, ours)| theirs != ours);
+    if (is_other_log && !is_same_entry) || is_older_than_log(place, local) {
         return Standing::Foreign;
     }
-    if epoch > held.epoch {
+    if epoch > local.epoch {
         return Standing::Newer;
     }
-    let Some(shared) = shared_up_to(&held.epochs, epoch) else { return Standing::Foreign };
+    let Some(shared) = shared_up_to(&local.epochs, epoch) else { return Standing::Foreign };
     if is_same_entry {
         return Standing::Holds;
     }
-    let is_committed = Some(index) <= held.committed;
+    let is_committed = Some(index) <= local.committed;
     if index > shared {
         // Only the entry itself could show that the old epoch had committed what the recovery has
         // kept.
         let may_arrive = place.leader.is_some() && !is_committed;
         return if may_arrive { Standing::NotYet } else { Standing::Lost };
     }
-    if index.next() < held.first {
+    if index.next() < local.first {
         return Standing::Truncated;
     }
     // A restore gives the entries of earlier epochs another leader.
-    let may_be_restored = held.epochs.iter().any(|start| index <= start.kept);
+    let may_be_restored = local.epochs.iter().any(|start| index <= start.kept);
     let is_other_entry =
-        held.has_other_proposal || (same_leader == Some(false) && !may_be_restored);
+        local.has_other_proposal || (same_leader == Some(false) && !may_be_restored);
     match (is_committed, is_other_entry) {
         (false, _) => Standing::NotYet,
         (true, false) => Standing::Holds,
@@ -252,13 +253,14 @@ fn standing(place: &Place, held: &Held) -> Standing {
     }
 }
 
-fn is_older_than_log(place: &Place, held: &Held) -> bool {
-    place.format.zip(held.first_format).is_some_and(|(theirs, first)| theirs < first)
+fn is_older_than_log(place: &Place, local: &LocalLog) -> bool {
+    place.format.zip(local.first_format).is_some_and(|(theirs, first)| theirs < first)
 }
 
-fn lost(place: &Place, held: &Held) -> CallError {
-    let (version, mine) = (place.version, held.epoch);
-    let kept = shared_up_to(&held.epochs, version.epoch).unwrap_or_default();
+fn lost_error(place: &Place, local: &LocalLog) -> CallError {
+    let version = place.version;
+    let mine = local.epoch;
+    let kept = shared_up_to(&local.epochs, version.epoch).unwrap_or_default();
     let message = format!(
         "the log was recovered or restored: it is in epoch {mine}, which has kept the entries of \
          epoch {} up to {kept}. A reader at {version} has read entries that are no longer in it",
@@ -267,23 +269,23 @@ fn lost(place: &Place, held: &Held) -> CallError {
     CallError::never(Code::WrongEpoch, message)
 }
 
-fn foreign(place: &Place, held: &Held) -> String {
+fn foreign_message(place: &Place, local: &LocalLog) -> String {
     let version = place.version;
-    match place.log.zip(held.log) {
+    match place.log.zip(local.log) {
         Some((theirs, ours)) if theirs != ours => {
             format!(
                 "this is log {ours}, and version {version} is of log {theirs}: it is another log"
             )
         }
-        _ if is_older_than_log(place, held) => {
+        _ if is_older_than_log(place, local) => {
             format!(
                 "this log began with a newer command format than version {version} has: it is \
                  another log"
             )
         }
-        _ if shared_up_to(&held.epochs, version.epoch).is_none() => format!(
+        _ if shared_up_to(&local.epochs, version.epoch).is_none() => format!(
             "this log is in epoch {}, which does not descend from epoch {}: it is another log",
-            held.epoch, version.epoch
+            local.epoch, version.epoch
         ),
         _ => format!(
             "this log has another entry at {version} than the reader: it is another log, or its \
@@ -292,7 +294,7 @@ fn foreign(place: &Place, held: &Held) -> String {
     }
 }
 
-fn ahead(place: &Place, end: Version) -> String {
+fn ahead_message(place: &Place, end: Version) -> String {
     format!(
         "this log ends at {end}, and the reader has read up to {}: it is another log, or its \
          disks were put back to an earlier state",
@@ -317,7 +319,7 @@ mod tests {
                 let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
                 let place =
                     Place { log: Option::map(log, LogIdentity), leader, ..Place::of(version) };
-                let held = Held {
+                let local = LocalLog {
                     log: Some(LogIdentity(7)),
                     epoch: Epoch(90),
                     epochs: vec![EpochStart { epoch: Epoch(90), kept: LogIndex(50) }],
@@ -327,7 +329,7 @@ mod tests {
                     has_other_proposal,
                     first_format: None,
                 };
-                assert_eq!(standing(&place, &held), expected, "{what}");
+                assert_eq!(standing(&place, &local), expected, "{what}");
             };
         check("the same entry", (Some(7), 90, 60, A), A, false, Holds);
         check(

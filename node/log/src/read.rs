@@ -1,6 +1,6 @@
 //! Reads: entries from this node's own disk, up to the newest that it knows to be committed.
 
-use super::place::Places;
+use super::place::PlaceChecker;
 use crate::storage::store::LogStore;
 use crate::types::{EntryContent, content, leader_of};
 use beam_wire::error::{CallError, Code};
@@ -28,29 +28,36 @@ const FRAME_ENTRIES_MAX: u64 = 4096;
 const PROOF_WITHIN: Duration = Duration::from_secs(1);
 
 /// Serves one stream of entries.
-pub(super) async fn follow(places: &Places, mut call: Handle<LogFollow>) -> Result<(), CallError> {
+pub(super) async fn follow(
+    checker: &PlaceChecker,
+    mut call: Handle<LogFollow>,
+) -> Result<(), CallError> {
     let LogFollow { read, place } = call.request.clone();
-    let Places { group, readiness, identity, commits, .. } = places;
+    let PlaceChecker { group, readiness, identity, commits, .. } = checker;
     let proof = async {
         match place {
-            Some(place) => places.check(place).await,
+            Some(place) => checker.check(place).await,
             None => readiness.check_reader(read.epoch, read.from),
         }
     };
     let mut proof = pin!(proof.fuse());
     group.env.timeout(PROOF_WITHIN, &mut proof).await.unwrap_or(Ok(()))?;
-    let (epoch, store) = (readiness.epoch()?, &readiness.store);
-    let (mut newest, mut lineage) = (commits.watch(), identity.watch());
+    let epoch = readiness.epoch()?;
+    let store = &readiness.store;
+    let mut newest = commits.watch();
+    let mut lineage = identity.watch();
     let mut next = read.from;
     // The identity in the last frame, once there was one.
     let mut sent = None;
     loop {
         let committed = newest.borrow_and_update().map(LogIndex);
         let log = lineage.borrow_and_update().map(|lineage| lineage.log);
-        let unproved = place.filter(|_| !proof.is_terminated()).map(|place| place.version.index);
+        let unproved =
+            if proof.is_terminated() { None } else { place.map(|place| place.version.index) };
         let last = committed
             .map(|committed| unproved.map_or(committed, |unproved| committed.min(unproved)));
-        let (first, committed) = (next, committed.unwrap_or_default());
+        let first = next;
+        let committed = committed.unwrap_or_default();
         if let Some(last) = last.filter(|last| next <= *last) {
             readiness.superseded.check()?;
             let (leader, entries) =

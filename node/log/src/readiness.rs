@@ -35,7 +35,8 @@ impl Readiness {
 
     /// The start of each epoch but the first. A node that joins learns them from the entries.
     pub fn epochs(&self) -> Result<Vec<EpochStart>, CallError> {
-        let (mine, epochs) = (self.epoch()?, self.store.machine().course.epochs.clone());
+        let mine = self.epoch()?;
+        let epochs = self.store.machine().course.epochs.clone();
         if epochs.last().map_or(Epoch(1), |last| last.epoch) != mine {
             let message = format!("this log node does not know yet where epoch {mine} began");
             return Err(CallError::elsewhere(Code::Unavailable, message));

@@ -85,7 +85,8 @@ impl KnownRepairs {
         let mut saved = self.saved.lock().await;
         let known = self.known.read(Repairs::clone);
         if *saved != known {
-            let (disk, written) = (self.disk.clone(), known.clone());
+            let disk = self.disk.clone();
+            let written = known.clone();
             self.env.blocking(move || FILE.write(&*disk, &written)).await?;
             self.disk.settled().await?;
             *saved = known;

@@ -55,10 +55,10 @@ async fn append(log: &Log, call: Handle<LogAppendMarked>) -> Result<(), CallErro
 }
 
 async fn follow(log: &Log, call: Handle<LogFollow>) -> Result<(), CallError> {
-    let places = log.places();
+    let place_checker = log.place_checker();
     tokio::select! { biased;
         removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
-        read = read::follow(&places, call) => read,
+        read = read::follow(&place_checker, call) => read,
     }
 }
 
@@ -86,11 +86,11 @@ async fn newest(log: &Log, call: &mut Handle<TailRequest>) -> Reply<TailRequest>
 }
 
 async fn prove(log: &Log, call: &mut Handle<LogProve>) -> Reply<LogProve> {
-    log.places().prove(&call.request).await
+    log.place_checker().prove(&call.request).await
 }
 
 async fn place(log: &Log, call: &mut Handle<LogPlace>) -> Reply<LogPlace> {
-    log.places().complete(call.request.place).await
+    log.place_checker().complete(call.request.place).await
 }
 
 async fn describe(log: &Log, _: &mut Handle<LogInfo>) -> Reply<LogInfo> {
@@ -150,7 +150,7 @@ async fn backups(log: &Log, call: &mut Handle<LogBackupDetails>) -> Reply<LogBac
 }
 
 async fn update_backups(log: &Log, call: &mut Handle<LogBackupUpdate>) -> Reply<LogBackupUpdate> {
-    log.backups.update(&log.places(), call.request.clone()).await
+    log.backups.update(&log.place_checker(), call.request.clone()).await
 }
 
 async fn replicate(log: &Log, call: Handle<RaftPipe>) -> Result<(), CallError> {

@@ -125,7 +125,8 @@ pub(super) async fn start(
     let bootstrap = Arc::new(Bootstrap::new());
     let machine = Machine::new(store.clone(), bootstrap.on_apply());
     let truncated = machine.truncated();
-    let (cluster, node) = (options.cluster.clone(), options.node.clone());
+    let cluster = options.cluster.clone();
+    let node = options.node.clone();
     let remote = RemoteLog::new(&env, peers.clone(), directory.clone(), options.datacenter.clone());
     let network =
         Network::new(env.clone(), cluster, node, peers, directory, store.clone(), identity.watch());
@@ -161,11 +162,10 @@ pub(super) async fn start(
         hold: network.hold().clone(),
         committed: store.watch_committed(),
     };
-    let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
-    let (leadership, transfers) = (
-        Arc::new(Leadership::new(env.clone(), group.timers().election_max)),
-        Arc::new(Transfers::new(group.clone())),
-    );
+    let removed = Arc::new(Removed::new());
+    let superseded = Arc::new(Superseded::new());
+    let leadership = Arc::new(Leadership::new(env.clone(), group.timers().election_max));
+    let transfers = Arc::new(Transfers::new(group.clone()));
     let succession = Succession::new(
         group.clone(),
         network.clone(),
@@ -246,8 +246,9 @@ fn start_tasks(
 ) {
     let Log { group, network, leadership, voter_reports, disk, .. } = log;
     let Readiness { store, removed, superseded, .. } = &log.readiness;
-    let (group, network, leadership) =
-        (|| group.clone(), || network.clone(), || leadership.clone());
+    let group = || group.clone();
+    let network = || network.clone();
+    let leadership = || leadership.clone();
     let store = || store.clone();
 
     let tasks = log.group.env.tasks();
@@ -352,7 +353,9 @@ async fn carry_out_pending(
     disk: &Arc<dyn Disk>,
     options: &LogOptions,
 ) -> Result<(), StoreError> {
-    let (files, store, body) = (disk.clone(), options.store.clone(), options.begin_body);
+    let files = disk.clone();
+    let store = options.store.clone();
+    let body = options.begin_body;
     let node = LogNode { node: options.node.clone(), datacenter: options.datacenter.clone() };
     let outcome =
         env.blocking(move || startup::carry_out_pending(files, &store, &node, body)).await?;

@@ -43,20 +43,22 @@ pub(crate) struct Leaving {
 
 impl Leaving {
     fn warning(&self) -> Option<Complaint> {
-        let is_so = self.to_stop.load(Ordering::SeqCst) || self.to_rebuild.load(Ordering::SeqCst);
-        is_so
+        let is_leaving =
+            self.to_stop.load(Ordering::SeqCst) || self.to_rebuild.load(Ordering::SeqCst);
+        is_leaving
             .then(|| Complaint::new(Problem::Leaving, "it is about to stop, or to rebuild its log"))
     }
 }
 
 impl Status {
     pub async fn get(&self) -> LogStatusReply {
-        let (group, store) = (&self.group, &self.readiness.store);
+        let group = &self.group;
+        let store = &self.readiness.store;
         let machine = store.machine();
         let ms = |d: Duration| u32::try_from(d.as_millis()).unwrap_or(u32::MAX);
         let mut info = info(group, store);
         // openraft still names the leader that it knew last, which may be this node.
-        info.leader.take_if(|_| self.outage.is_so());
+        info.leader.take_if(|_| self.outage.is_active());
         LogStatusReply {
             info,
             last_term: store.state().last.map(|id| id.leader_id.term),
@@ -86,7 +88,7 @@ impl Status {
         if let Some(loss) = self.network.witness().loss() {
             warnings.push(Complaint::new(Problem::OlderDisk, loss.to_string()));
         }
-        if removed.is_so() {
+        if removed.is_removed() {
             warnings.push(Complaint::plain(format!(
                 "no longer a member: run beam log add {}, or stop the node and remove it from DNS",
                 self.group.options.node

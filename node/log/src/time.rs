@@ -39,7 +39,7 @@ pub(crate) struct Clocks(Mutex<BTreeMap<Name, (Timestamp, Instant)>>);
 impl Clocks {
     /// The time by this node's clock, unless that is wrong.
     pub fn now(&self, env: &Env) -> Timestamp {
-        trusted(Timestamp::from_unix(env.unix_time()), self.others(env))
+        trusted_time(Timestamp::from_unix(env.unix_time()), self.others(env))
     }
 
     /// How this node's clock differs, if it is far from those of most other voters.
@@ -90,7 +90,7 @@ pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
 /// Returns the node's own time if it is near the median of all clocks, or else the median. With an
 /// even number of clocks, the earlier one in the middle is the median: the log can catch up with a
 /// time, but not go back.
-fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
+fn trusted_time(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     times.push(own);
     times.sort_unstable();
     let median = times[(times.len() - 1) / 2];
@@ -232,7 +232,7 @@ mod tests {
         let time = |seconds: u64| Timestamp(seconds * 1000);
         for (own, others, stamped) in cases {
             assert_eq!(
-                trusted(time(own), others.iter().copied().map(time).collect()),
+                trusted_time(time(own), others.iter().copied().map(time).collect()),
                 time(stamped),
                 "{own} {others:?}"
             );

@@ -67,7 +67,7 @@ async fn commit(
         member.matched =
             member.matched.max(matched_at_election(network, &readiness.store, member.id).await);
     }
-    if let Some(catching_up) = needed(before, &members).filter(|_| waits) {
+    if waits && let Some(catching_up) = blocking_member(before, &members) {
         return Err(CallError::later(Code::Ahead, 500, catching_up.to_string()));
     }
     // A member takes the entries that a snapshot replaces for released.
@@ -124,7 +124,7 @@ impl fmt::Display for CatchingUp {
     }
 }
 
-fn needed(before: LogIndex, members: &[Member]) -> Option<CatchingUp> {
+fn blocking_member(before: LogIndex, members: &[Member]) -> Option<CatchingUp> {
     let next = |member: &Member| member.matched.map_or(LogIndex(0), LogIndex::next);
     let behind = members.iter().filter(|m| next(m) < before && m.silent_for < WAIT_FOR_SILENT);
     let furthest = behind.min_by_key(|member| next(member))?;
@@ -219,8 +219,10 @@ impl Truncation {
         let voters = group.other_voters();
         let asked = voters.values().map(|voter| network.ask(&voter.node, &LogInfo, ASK_EVERY));
         let infos = join_all(asked).await.into_iter().collect::<Result<Vec<_>, _>>().ok()?;
-        let same_epoch = infos.iter().all(|info| info.epoch == store.epoch());
-        let before = infos.iter().map(|info| info.first.0).min().filter(|_| same_epoch)?;
+        if infos.iter().any(|info| info.epoch != store.epoch()) {
+            return None;
+        }
+        let before = infos.iter().map(|info| info.first.0).min()?;
         let state = store.state();
         let upto = before.checked_sub(1)?.min(store.machine().applied?.index);
         // While a snapshot is installed, the state machine is ahead of entries that were never
@@ -294,9 +296,10 @@ mod tests {
                 next: LogIndex(next),
                 before,
             });
-            assert_eq!(needed(before, &members), expected);
+            assert_eq!(blocking_member(before, &members), expected);
         }
-        let blocked = needed(LogIndex(100), &[member("a", Some(41), 0)]).unwrap().to_string();
+        let blocked =
+            blocking_member(LogIndex(100), &[member("a", Some(41), 0)]).unwrap().to_string();
         assert!(
             blocked.starts_with(
                 "log truncation before 100 blocked: a is catching up and has the entries before \

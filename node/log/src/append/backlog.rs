@@ -36,11 +36,11 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(120);
 const COPIES_MAX: usize = 8192;
 
 /// What two copies of a bulk entry have in common.
-pub(super) type Key = [u8; 32];
+pub(super) type DedupKey = [u8; 32];
 
 /// The first copy of a bulk entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Copy {
+pub(super) enum FirstCopy {
     Proposed,
     Committed(LogIndex),
 }
@@ -67,13 +67,13 @@ struct State {
     /// How many of its batches have bulk entries.
     bulk_batches: usize,
     stragglers: Stragglers,
-    copies: BTreeMap<Key, Copy>,
+    copies: BTreeMap<DedupKey, FirstCopy>,
     /// The committed copies, oldest first.
-    committed: VecDeque<(Instant, Key)>,
+    committed: VecDeque<(Instant, DedupKey)>,
 }
 
 /// A batch in the backlog.
-pub(super) struct Proposed {
+pub(super) struct ProposedBatch {
     vote: Option<Vote>,
     class: Class,
     bytes: usize,
@@ -132,7 +132,7 @@ impl Backlog {
 
     /// Whether bulk entries [pause](super::stragglers) for one of the followers, which have the
     /// entries up to these indexes.
-    pub(super) fn pauses(&self, matched: &[u64], usual_lag: Duration) -> bool {
+    pub(super) fn pauses_for_straggler(&self, matched: &[u64], usual_lag: Duration) -> bool {
         let now = self.env.now() - self.began;
         self.state.update_silently(|state| {
             let is_thin = state.window.bytes(now) <= THIN_WINDOW_BYTES;
@@ -141,19 +141,25 @@ impl Backlog {
     }
 
     /// Adds a batch that is proposed now.
-    pub(super) fn add(&self, class: Class, bytes: usize) -> Proposed {
+    pub(super) fn add(&self, class: Class, bytes: usize) -> ProposedBatch {
         self.state.update_silently(|state| {
             state.bytes += bytes;
             state.bulk_batches += usize::from(class == Class::Bulk);
             let ahead_bytes =
                 (class == Class::Bulk || state.bulk_batches == 0).then_some(state.bytes);
-            Proposed { vote: state.generation.vote, class, bytes, ahead_bytes, at: self.env.now() }
+            ProposedBatch {
+                vote: state.generation.vote,
+                class,
+                bytes,
+                ahead_bytes,
+                at: self.env.now(),
+            }
         })
     }
 
     /// Removes a batch. If it was committed, `horizon` is the time that this should have taken at
     /// most.
-    pub(super) fn remove(&self, batch: Proposed, horizon: Option<Duration>) {
+    pub(super) fn remove(&self, batch: ProposedBatch, horizon: Option<Duration>) {
         let now = self.env.now();
         self.state.update(|state| {
             if batch.vote != state.generation.vote {
@@ -169,17 +175,17 @@ impl Backlog {
 
     /// The first copy of an entry. If there is none, the caller must propose the entry, and then
     /// call [`Backlog::settle`].
-    pub(super) fn claim(&self, key: Key) -> Option<Copy> {
+    pub(super) fn claim(&self, key: DedupKey) -> Option<FirstCopy> {
         self.state.update_silently(|state| {
             state.forget_old_copies(self.env.now());
             let first = state.copies.get(&key).copied();
-            state.copies.entry(key).or_insert(Copy::Proposed);
+            state.copies.entry(key).or_insert(FirstCopy::Proposed);
             first
         })
     }
 
     /// The first copy of an entry is committed at an index, or was refused.
-    pub(super) fn settle(&self, key: Key, index: Option<LogIndex>) {
+    pub(super) fn settle(&self, key: DedupKey, index: Option<LogIndex>) {
         self.state.update(|state| {
             if let Some(index) = index {
                 state.stragglers.committed(index.0, self.env.now() - self.began);
@@ -188,16 +194,16 @@ impl Backlog {
             let was_claimed = state.copies.remove(&key).is_some();
             let newest_mark = state.generation.newest_mark;
             if let Some(index) = index.filter(|index| was_claimed && index.0 > newest_mark) {
-                state.copies.insert(key, Copy::Committed(index));
+                state.copies.insert(key, FirstCopy::Committed(index));
                 state.committed.push_back((self.env.now(), key));
             }
         });
     }
 
     /// Waits until the first copy of an entry is committed, refused or forgotten.
-    pub(super) async fn settled(&self, key: Key) {
+    pub(super) async fn settled(&self, key: DedupKey) {
         self.state
-            .wait_for(|state| (state.copies.get(&key) != Some(&Copy::Proposed)).then_some(()))
+            .wait_for(|state| (state.copies.get(&key) != Some(&FirstCopy::Proposed)).then_some(()))
             .await;
     }
 }
@@ -206,7 +212,8 @@ impl State {
     fn begin(&mut self, generation: Generation) {
         if generation.vote != self.generation.vote {
             self.window = Window::new(FIRST_WINDOW_BYTES);
-            (self.bytes, self.bulk_batches) = (0, 0);
+            self.bytes = 0;
+            self.bulk_batches = 0;
             self.stragglers = Stragglers::default();
         }
         self.generation = generation;
@@ -226,7 +233,7 @@ impl State {
 
 /// Two api nodes put different fences on the same transaction. All fences from the newest mark on
 /// have the same effect.
-pub(super) fn key_of(body: &[u8], generation: Generation) -> Key {
+pub(super) fn dedup_key(body: &[u8], generation: Generation) -> DedupKey {
     let (stamp, command) =
         Stamp::split(body).map_or((None, body), |(stamp, command)| (Some(stamp), command));
     let fence = Fence::of(body);
@@ -253,7 +260,7 @@ mod tests {
                 Fence { checked_at: LogIndex(checked_at), is_marked },
                 command.as_bytes(),
             );
-            key_of(&body, Generation { vote: None, newest_mark: 10 })
+            dedup_key(&body, Generation { vote: None, newest_mark: 10 })
         };
         let first = key("app", 10, false, "facts");
         assert_eq!(key("app", 17, false, "facts"), first);

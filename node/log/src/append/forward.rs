@@ -27,17 +27,17 @@ impl Appends {
             Pipeline::open(&self.group.env, &peer, open).await
         };
         let mut pipeline = tokio::select! { biased;
-            runs = &mut replaced => return Ok(runs),
+            raft_runs = &mut replaced => return Ok(raft_runs),
             pipeline = opening => pipeline?,
         };
-        self.line().set_connected_to(Some(node.clone()));
+        self.class_queue().set_connected_to(Some(node.clone()));
         let ended = self.feed(&mut pipeline, leader, node, replaced).await;
         // A leader that hands over still answers the proposals that it has accepted.
         if ended.is_ok() && self.transfers.old_leader_answers() && pipeline.is_between_frames() {
             let settling = settle(self.clone(), leader, pipeline);
             self.group.env.tasks().serve("log.append.settle", settling).detach();
         } else {
-            self.line().put_back(pipeline.into_unanswered().into_iter());
+            self.class_queue().put_back(pipeline.into_unanswered().into_iter());
         }
         ended
     }
@@ -72,20 +72,20 @@ impl Appends {
             };
             let stalled = self.group.env.sleep_until(pipeline.heard() + stall::STALLED_AFTER);
             tokio::select! { biased;
-                runs = &mut replaced => return Ok(runs),
+                raft_runs = &mut replaced => return Ok(raft_runs),
                 answered = pipeline.answered(), if in_flight => answered?,
                 () = stalled, if in_flight => {
                     stall::report(&self.group, &self.network, leader, node);
                     pipeline.set_heard();
                 }
-                _ = self.line().filled(), if has_room => {
+                _ = self.class_queue().filled(), if has_room => {
                     self.refuse_forwarded(Some(node.clone()));
-                    let batch = self.line().take(FRAME_BYTES_MAX);
+                    let batch = self.class_queue().take(FRAME_BYTES_MAX);
                     if batch.is_empty() {
                         continue;
                     }
                     tokio::select! { biased;
-                        runs = &mut replaced => return Ok(runs),
+                        raft_runs = &mut replaced => return Ok(raft_runs),
                         sent = pipeline.send(batch) => sent?,
                     }
                 }
@@ -107,5 +107,5 @@ async fn settle(appends: Appends, leader: u64, mut pipeline: Pipeline<Queued>) {
         () = answered => {}
         () = replaced => {}
     }
-    appends.line().put_back(pipeline.into_unanswered().into_iter());
+    appends.class_queue().put_back(pipeline.into_unanswered().into_iter());
 }

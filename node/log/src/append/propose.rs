@@ -1,6 +1,6 @@
 //! The leader hands queued proposals to openraft, as far as its [backlog](super::backlog) has room.
 
-use super::backlog::{Copy, Generation, Key, key_of};
+use super::backlog::{DedupKey, FirstCopy, Generation, dedup_key};
 use super::queue::Queued;
 use super::{Appends, REFUSED_PAUSE};
 use crate::error::{LogCallError, stopped};
@@ -20,7 +20,7 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// How long bulk entries may delay a small one, beyond the time of one entry on the link.
 const QUEUE_TARGET: Duration = Duration::from_millis(100);
 /// How long proposals wait for room before the node looks whether it still leads.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const CHECK_LEADER_EVERY: Duration = Duration::from_millis(20);
 
 impl Appends {
     /// Proposes one batch, or waits a moment for room. The answers arrive in a task of their own.
@@ -31,15 +31,17 @@ impl Appends {
         let version = backlog.version();
         let room_bytes = backlog.room(self.class, generation);
         if room_bytes == 0
-            || self.class == Class::Bulk && backlog.pauses(&group.matched(), self.horizon())
+            || self.class == Class::Bulk
+                && backlog.pauses_for_straggler(&group.matched(), self.horizon())
         {
-            let _timed_out = group.env.timeout(LOOK_EVERY, backlog.changed_since(version)).await;
+            let _timed_out =
+                group.env.timeout(CHECK_LEADER_EVERY, backlog.changed_since(version)).await;
             return Ok(());
         }
 
-        let taken = self.line().take(room_bytes.min(BATCH_BYTES_MAX));
+        let taken = self.class_queue().take(room_bytes.min(BATCH_BYTES_MAX));
         let batch = Vec::from_iter(
-            taken.into_iter().filter_map(|queued| self.unless_copied(queued, generation)),
+            taken.into_iter().filter_map(|queued| self.deduplicate(queued, generation)),
         );
         if batch.is_empty() {
             return Ok(());
@@ -57,7 +59,8 @@ impl Appends {
 
         let appends = self.clone();
         let answering = async move {
-            let (mut held, mut undecided) = (Vec::new(), Vec::new());
+            let mut held = Vec::new();
+            let mut undecided = Vec::new();
             for (queued, key) in batch {
                 // openraft has stopped, and so does this node.
                 let Some(Ok(answer)) = answers.next().await else { return };
@@ -91,8 +94,8 @@ impl Appends {
             }
             appends.backlog.remove(proposed, undecided.is_empty().then(|| appends.horizon()));
             if !undecided.is_empty() {
-                appends.line().pause(appends.group.env.now() + REFUSED_PAUSE);
-                appends.line().put_back(undecided.into_iter());
+                appends.class_queue().pause(appends.group.env.now() + REFUSED_PAUSE);
+                appends.class_queue().put_back(undecided.into_iter());
             }
             for (queued, index) in held {
                 appends.clone().answer_at_release(queued, index).await;
@@ -111,18 +114,18 @@ impl Appends {
 
     /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy
     /// is in the log gets that index.
-    fn unless_copied(
+    fn deduplicate(
         &self,
         queued: Queued,
         generation: Generation,
-    ) -> Option<(Queued, Option<Key>)> {
+    ) -> Option<(Queued, Option<DedupKey>)> {
         if self.class == Class::Small {
             return Some((queued, None));
         }
-        let key = key_of(&queued.proposal.body, generation);
+        let key = dedup_key(&queued.proposal.body, generation);
         match self.backlog.claim(key) {
             None => return Some((queued, Some(key))),
-            Some(Copy::Committed(index)) => {
+            Some(FirstCopy::Committed(index)) => {
                 reached(Branch::CopyReused);
                 self.group
                     .env
@@ -130,11 +133,11 @@ impl Appends {
                     .serve("log.append.copy", self.clone().answer_at_release(queued, index))
                     .detach();
             }
-            Some(Copy::Proposed) => {
+            Some(FirstCopy::Proposed) => {
                 let appends = self.clone();
                 let waiting = async move {
                     appends.backlog.settled(key).await;
-                    appends.line().put_back([queued].into_iter());
+                    appends.class_queue().put_back([queued].into_iter());
                 };
                 self.group.env.tasks().serve("log.append.copy", waiting).detach();
             }

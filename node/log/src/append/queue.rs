@@ -1,5 +1,5 @@
 //! The proposals that this node has accepted and not yet answered. Each class of entries waits in a
-//! [`Line`] of its own.
+//! [`ClassQueue`] of its own.
 
 use crate::error::LogCallError;
 use beam_remote::log::pipeline::{Class, InFlight};
@@ -22,12 +22,12 @@ pub(crate) struct Queue {
     /// [`Queue::chosen`] has seen every copy of the proposals from this sequence number on.
     seen_from: AtomicU64,
     waiting: Arc<Waiting>,
-    small: Line,
-    bulk: Line,
+    small: ClassQueue,
+    bulk: ClassQueue,
 }
 
 /// The proposals of one class that are not passed on yet.
-pub(super) struct Line {
+pub(super) struct ClassQueue {
     memory: Arc<Memory>,
     state: Mutex<State>,
     filled: Notify,
@@ -57,7 +57,7 @@ type Answer = Result<LogIndex, LogCallError>;
 #[derive(Default)]
 struct Waiting {
     callers: Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>,
-    mark_of_leaders: AtomicU64,
+    newest_leader_mark: AtomicU64,
 }
 
 impl Waiting {
@@ -108,7 +108,7 @@ impl InFlight for Queued {
     }
 
     fn committed(self, at: Version, newest_mark: LogIndex) {
-        self.caller.waiting.mark_of_leaders.fetch_max(newest_mark.0, Ordering::SeqCst);
+        self.caller.waiting.newest_leader_mark.fetch_max(newest_mark.0, Ordering::SeqCst);
         self.answer(Ok(at.index));
     }
 }
@@ -155,18 +155,17 @@ impl Drop for Reserved {
 impl Queue {
     /// `boot` is drawn at random at each start: it makes origins unique.
     pub fn new(boot: u64, bytes_max: usize) -> Self {
-        let (sequence, seen_from, waiting) = (AtomicU64::new(0), AtomicU64::new(0), Arc::default());
         Self {
             boot,
-            sequence,
-            seen_from,
-            waiting,
-            small: Line::new(bytes_max),
-            bulk: Line::new(bytes_max),
+            sequence: AtomicU64::new(0),
+            seen_from: AtomicU64::new(0),
+            waiting: Arc::default(),
+            small: ClassQueue::new(bytes_max),
+            bulk: ClassQueue::new(bytes_max),
         }
     }
 
-    pub(super) fn line(&self, class: Class) -> &Line {
+    pub(super) fn of_class(&self, class: Class) -> &ClassQueue {
         match class {
             Class::Small => &self.small,
             Class::Bulk => &self.bulk,
@@ -182,8 +181,8 @@ impl Queue {
     }
 
     /// The newest mark in the answers to forwarded proposals.
-    pub(super) fn mark_of_leaders(&self) -> u64 {
-        self.waiting.mark_of_leaders.load(Ordering::SeqCst)
+    pub(super) fn newest_leader_mark(&self) -> u64 {
+        self.waiting.newest_leader_mark.load(Ordering::SeqCst)
     }
 
     /// Whether a client waits for an answer.
@@ -218,25 +217,26 @@ impl Queue {
         if bare(&proposal.body).len() > BODY_BYTES_MAX {
             return Err(LogCallError::TooLarge { bytes });
         }
-        let line = self.line(class);
-        let reserved = line.memory.reserve(bytes + PROPOSAL_BYTES)?;
-        let (bytes, number) = (reserved.bytes, self.next_number());
+        let queue = self.of_class(class);
+        let reserved = queue.memory.reserve(bytes + PROPOSAL_BYTES)?;
+        let bytes = reserved.bytes;
+        let number = self.next_number();
         if !forwarded || proposal.origin.is_none() {
             proposal.origin = Some(Origin { node: me.clone(), boot: self.boot, sequence: number });
         }
         let (sender, answer) = oneshot::channel();
         self.waiting.callers().insert(number, sender);
         let caller = Caller { waiting: self.waiting.clone(), number };
-        line.state().queued.push_back(Queued { proposal, forwarded, caller, reserved });
-        line.filled.notify_one();
+        queue.state().queued.push_back(Queued { proposal, forwarded, caller, reserved });
+        queue.filled.notify_one();
         Ok(PendingAnswer { answer, deadline, bytes })
     }
 }
 
-impl Line {
-    fn new(limit_bytes: usize) -> Line {
+impl ClassQueue {
+    fn new(limit_bytes: usize) -> ClassQueue {
         let memory = Arc::new(Memory { used_bytes: Mutex::new(0), limit_bytes });
-        Line { memory, state: Mutex::default(), filled: Notify::new() }
+        ClassQueue { memory, state: Mutex::default(), filled: Notify::new() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

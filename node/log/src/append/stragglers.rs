@@ -21,7 +21,7 @@ pub(super) struct Stragglers {
     /// When each recent bulk entry was committed, oldest first.
     commits: VecDeque<(Duration, u64)>,
     /// The newest entry that is older than those.
-    far_behind: u64,
+    far_behind_index: u64,
     paused_since: Option<Duration>,
     /// No pause begins before this time.
     work_until: Duration,
@@ -43,7 +43,8 @@ impl Stragglers {
             .iter()
             .rfind(|(at, _)| *at + usual_lag <= now)
             .map_or(0, |(_, index)| *index);
-        let has_straggler = matched.iter().any(|index| (self.far_behind..due).contains(index));
+        let has_straggler =
+            matched.iter().any(|index| (self.far_behind_index..due).contains(index));
 
         match self.paused_since {
             None if has_straggler && now >= self.work_until => self.paused_since = Some(now),
@@ -61,7 +62,7 @@ impl Stragglers {
             && at + FAR_BEHIND < now
         {
             self.commits.pop_front();
-            self.far_behind = index;
+            self.far_behind_index = index;
         }
     }
 }

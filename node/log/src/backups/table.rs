@@ -70,7 +70,7 @@ impl Table {
             );
             return Err(CallError::never(Code::TooLarge, message));
         }
-        let known = self.expect(&report.url, now);
+        let known = self.get_or_insert(&report.url, now);
         known.writers.retain(|writer| *writer != report.writer);
         known.writers.insert(0, report.writer);
         known.writers.truncate(WRITERS_MAX);
@@ -102,7 +102,7 @@ impl Table {
             return Save::Later;
         }
         if !ownership.is_clear() {
-            self.expect(&url, now);
+            self.get_or_insert(&url, now);
         }
         self.ownerships.insert(url, ownership);
         Save::Now
@@ -117,7 +117,7 @@ impl Table {
     }
 
     /// The backup at a URL. A new one has no progress, and falls behind from now on.
-    fn expect(&mut self, url: &str, now: Now) -> &mut ReceivedReport {
+    fn get_or_insert(&mut self, url: &str, now: Now) -> &mut ReceivedReport {
         self.reports.entry(url.to_owned()).or_insert_with(|| ReceivedReport {
             report: BackupReport {
                 url: url.to_owned(),
@@ -139,8 +139,10 @@ impl Table {
 
 impl ReceivedReport {
     pub fn note_drill(&mut self, drill: DrillReport) {
-        self.disproved_from =
-            self.report.restorable.map(|period| period.from).filter(|_| drill.outcome.is_err());
+        self.disproved_from = match drill.outcome {
+            Ok(_) => None,
+            Err(_) => self.report.restorable.map(|period| period.from),
+        };
         self.drill = Some(drill);
     }
 
@@ -173,10 +175,11 @@ impl ReceivedReport {
 }
 
 /// Whether a backup can be restored to a version of this log, or to a later one.
-pub fn restores(report: &BackupReport, version: Version, epochs: &[EpochStart]) -> bool {
-    let Some(archived) = report.archived.filter(|_| report.restorable.is_some()) else {
+pub fn can_restore(report: &BackupReport, version: Version, epochs: &[EpochStart]) -> bool {
+    if report.restorable.is_none() {
         return false;
-    };
+    }
+    let Some(archived) = report.archived else { return false };
     shared_up_to(epochs, archived.epoch)
         .is_some_and(|kept| version.index <= archived.index.min(kept))
 }
@@ -240,9 +243,9 @@ mod tests {
     #[test]
     fn entries_that_a_recovery_has_lost_do_not_archive_those_in_their_place() {
         let epochs = [EpochStart { epoch: Epoch(9), kept: LogIndex(50) }];
-        assert!(restores(&report(Some(70)), version(1, 50), &epochs));
-        assert!(!restores(&report(Some(70)), version(9, 60), &epochs));
-        assert!(!restores(
+        assert!(can_restore(&report(Some(70)), version(1, 50), &epochs));
+        assert!(!can_restore(&report(Some(70)), version(9, 60), &epochs));
+        assert!(!can_restore(
             &BackupReport { restorable: None, ..report(Some(70)) },
             version(1, 50),
             &epochs

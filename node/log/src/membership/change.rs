@@ -66,15 +66,15 @@ impl Changes {
     async fn lead(&self, call: &LogChange) -> Result<Option<LogChangeReply>, CallError> {
         let group = self.group();
         let wait_until = group.env.now() + WAIT_WITHIN;
-        let mut agreed = call.apply.as_ref().map(|apply| apply.seen);
+        let mut planned_at = call.apply.as_ref().map(|apply| apply.seen);
         loop {
-            let Some(known) = self.collect(Some(&call.change)).await? else { return Ok(None) };
-            let members::Decision { plan, step } = members::decide(&known, &call.change);
+            let Some(input) = self.collect(Some(&call.change)).await? else { return Ok(None) };
+            let members::Decision { plan, step } = members::decide(&input, &call.change);
             let plan: beam_wire::message::log::Plan = plan.into();
             let Some(apply) = &call.apply else {
                 return Ok(Some(LogChangeReply { plan, done: None }));
             };
-            if let Some(seen) = agreed.take()
+            if let Some(seen) = planned_at.take()
                 && seen != plan.at
             {
                 let message = format!(
@@ -83,7 +83,7 @@ impl Changes {
                 );
                 return Err(CallError::never(Code::Conflict, message));
             }
-            let forbidden = plan.refused.as_ref().filter(|_| !apply.force);
+            let forbidden = if apply.force { None } else { plan.refused.as_ref() };
             if let Some(why) = plan.impossible.as_ref().map(|why| &why.message).or(forbidden) {
                 return Err(CallError::never(Code::Invalid, why.clone()));
             }
@@ -93,7 +93,7 @@ impl Changes {
                     group.hold.release_of(index.0).await;
                     return Ok(Some(LogChangeReply {
                         plan,
-                        done: Some(Version { epoch: known.epoch, index }),
+                        done: Some(Version { epoch: input.epoch, index }),
                     }));
                 }
                 MembershipStep::Wait if group.env.now() >= wait_until => {
@@ -108,7 +108,7 @@ impl Changes {
                     return Ok(None);
                 }
                 MembershipStep::Members(change) => {
-                    self.write_members(&known, change, FormerVoters::Leave).await?
+                    self.write_members(&input, change, FormerVoters::Leave).await?
                 }
                 MembershipStep::Drain(datacenters) => {
                     match group.raft.client_write(LogCommand::Drain { datacenters }).await {
@@ -127,14 +127,14 @@ impl Changes {
     /// and another attempt may succeed.
     pub(super) async fn write_members(
         &self,
-        known: &PlanInput,
+        input: &PlanInput,
         change: members::ChangeMembers,
         former: FormerVoters,
     ) -> Result<bool, CallError> {
         let raft = &self.group().raft;
         let last_membership_log_id =
             *raft.server_metrics().borrow_watched().membership_config.log_id();
-        if last_membership_log_id.index() != Some(known.at) {
+        if last_membership_log_id.index() != Some(input.at) {
             return Ok(false);
         }
         tracing::info!("changing the members of the log: {change}");
@@ -224,11 +224,10 @@ impl Changes {
         let deadline = group.env.now() + ANSWER_WITHIN;
         let asking = async {
             if *node == group.options.node {
-                let (raft_id, epoch) = (group.id(), readiness.store.epoch());
                 return Ok(Candidate {
-                    raft_id,
+                    raft_id: group.id(),
                     datacenter: group.options.datacenter.clone(),
-                    epoch,
+                    epoch: readiness.store.epoch(),
                 });
             }
             let peer = network.peer(node, QUICK).await?;
@@ -290,9 +289,9 @@ pub(crate) async fn finish(changes: Changes) {
             continue;
         }
         let finished = async {
-            let Some(known) = changes.collect(None).await? else { return Ok(false) };
-            match members::finish(&known) {
-                Some((change, former)) => changes.write_members(&known, change, former).await,
+            let Some(input) = changes.collect(None).await? else { return Ok(false) };
+            match members::finish(&input) {
+                Some((change, former)) => changes.write_members(&input, change, former).await,
                 None => Ok(false),
             }
         };

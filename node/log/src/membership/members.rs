@@ -92,8 +92,8 @@ pub struct Decision {
 }
 
 /// Plans a change.
-pub fn decide(known: &PlanInput, change: &Change) -> Decision {
-    let mut draft = Draft::new(known);
+pub fn decide(input: &PlanInput, change: &Change) -> Decision {
+    let mut draft = Draft::new(input);
     let step = match change {
         Change::Add { node, datacenter } => draft.add(node, datacenter),
         Change::Promote { nodes } => draft.promote(nodes),
@@ -108,15 +108,15 @@ pub fn decide(known: &PlanInput, change: &Change) -> Decision {
 
 /// How to finish a joint change of members whose leader was replaced halfway: forward if a majority
 /// of the new voters responds, else back if a majority of the old ones does.
-pub fn finish(known: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
-    let configs = known.membership.get_joint_config();
+pub fn finish(input: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
+    let configs = input.membership.get_joint_config();
     let (Some(old), Some(new)) = (configs.first(), configs.last()) else { return None };
     if configs.len() < 2 {
         return None;
     }
-    let has_quorum = |voters: &BTreeSet<u64>| known.responding(voters) >= quorum(voters).size();
+    let has_quorum = |voters: &BTreeSet<u64>| input.responding(voters) >= quorum(voters).size();
     let (goal, former) = match (has_quorum(new), has_quorum(old)) {
-        (true, _) if is_exchange(known, old, new) => (new, FormerVoters::Learn),
+        (true, _) if is_exchange(input, old, new) => (new, FormerVoters::Learn),
         (true, _) => (new, FormerVoters::Leave),
         (false, true) => (old, FormerVoters::Learn),
         (false, false) => return None,
@@ -125,24 +125,24 @@ pub fn finish(known: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
 }
 
 /// Whether a change gives the vote of one node to another, as [`exchange`] does.
-fn is_exchange(known: &PlanInput, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
-    let changed = old.symmetric_difference(new).filter_map(|id| known.membership.get_node(id));
+fn is_exchange(input: &PlanInput, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
+    let changed = old.symmetric_difference(new).filter_map(|id| input.membership.get_node(id));
     old.len() == new.len()
         && matches!(Vec::from_iter(changed)[..], [one, other] if one.node != other.node)
 }
 
 /// The change that gives the vote of a dead voter to a learner, if that is safe now.
-pub fn exchange(known: &PlanInput, dead: u64, spare: u64) -> Option<ChangeMembers> {
-    let [voters] = &known.membership.get_joint_config()[..] else { return None };
-    let LogNode { node, datacenter } = known.membership.get_node(&spare)?;
+pub fn exchange(input: &PlanInput, dead: u64, spare: u64) -> Option<ChangeMembers> {
+    let [voters] = &input.membership.get_joint_config()[..] else { return None };
+    let LogNode { node, datacenter } = input.membership.get_node(&spare)?;
     // A learner with a second Raft id is replacing its own former one.
     let is_free = !voters.contains(&spare)
-        && known.ids_of(node).len() == 1
-        && !known.read_regions.contains(datacenter);
-    let is_fit = known.counts(spare);
+        && input.ids_of(node).len() == 1
+        && !input.read_regions.contains(datacenter);
+    let is_fit = input.counts(spare);
     let staying = BTreeSet::from_iter(voters.iter().copied().filter(|id| *id != dead));
     let has_majority =
-        staying.len() < voters.len() && known.responding(&staying) >= quorum(voters).size();
+        staying.len() < voters.len() && input.responding(&staying) >= quorum(voters).size();
     let steps = vec![
         ChangeMembers::AddVoterIds([spare].into()),
         ChangeMembers::RemoveVoters([dead].into()),
@@ -198,20 +198,24 @@ impl PlanInput {
     /// The voter that should lead next: one that has caught up, outside the drained datacenters, in
     /// the preferred one if possible, and in a witness only if there is no other.
     fn transfer_target(&self, voters: &BTreeSet<u64>, drained: &BTreeSet<Name>) -> Option<u64> {
-        let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
-        let can = |id: &u64| {
-            *id != self.leader && self.counts(*id) && at(id).is_some_and(|dc| !drained.contains(dc))
+        let datacenter_of = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
+        let can_lead = |id: &u64| {
+            *id != self.leader
+                && self.counts(*id)
+                && datacenter_of(id).is_some_and(|dc| !drained.contains(dc))
         };
         let matched = |id: &u64| self.health(*id).matched;
-        let has_views = |id: &u64| at(id).is_some_and(|dc| !self.witnesses.contains(dc));
-        let rank = |id: &u64| (has_views(id), at(id) == self.preferred.as_ref(), matched(id), *id);
-        voters.iter().copied().filter(can).max_by_key(rank)
+        let has_views = |id: &u64| datacenter_of(id).is_some_and(|dc| !self.witnesses.contains(dc));
+        let rank = |id: &u64| {
+            (has_views(id), datacenter_of(id) == self.preferred.as_ref(), matched(id), *id)
+        };
+        voters.iter().copied().filter(can_lead).max_by_key(rank)
     }
 }
 
 /// A plan that is being made.
 struct Draft<'a> {
-    known: &'a PlanInput,
+    input: &'a PlanInput,
     voters: BTreeSet<u64>,
     nodes: BTreeMap<u64, LogNode>,
     drained: BTreeSet<Name>,
@@ -223,17 +227,17 @@ struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    fn new(known: &'a PlanInput) -> Self {
+    fn new(input: &'a PlanInput) -> Self {
         Self {
-            voters: known.membership.get_joint_config().last().cloned().unwrap_or_default(),
-            nodes: known.nodes(),
-            drained: known.drained.clone(),
+            voters: input.membership.get_joint_config().last().cloned().unwrap_or_default(),
+            nodes: input.nodes(),
+            drained: input.drained.clone(),
             leader: None,
             notes: Vec::new(),
             warnings: Vec::new(),
             waits: None,
             refused: None,
-            known,
+            input,
         }
     }
 
@@ -243,7 +247,7 @@ impl<'a> Draft<'a> {
         if certified != datacenter {
             return Err(Impossible::OtherDatacenter { node, certified, requested: datacenter });
         }
-        let ids = self.known.ids_of(&node);
+        let ids = self.input.ids_of(&node);
         if ids.contains(&new) {
             self.notes.push(Note::MemberAlready { node, role: self.role(new), raft_id: new });
             return Ok(MembershipStep::Nothing);
@@ -260,7 +264,7 @@ impl<'a> Draft<'a> {
     fn promote(&mut self, nodes: &[Name]) -> Result<MembershipStep, Impossible> {
         let mut learners = BTreeSet::new();
         for node in nodes {
-            let ids = self.known.ids_of(node);
+            let ids = self.input.ids_of(node);
             if ids.iter().any(|id| self.voters.contains(id)) {
                 self.notes.push(Note::VoterAlready { node: node.clone() });
                 continue;
@@ -286,7 +290,7 @@ impl<'a> Draft<'a> {
     fn remove(&mut self, members: &[MemberName]) -> Result<MembershipStep, Impossible> {
         let mut ids = BTreeSet::new();
         for MemberName { node, raft_id } in members {
-            let mut of_node = self.known.ids_of(node);
+            let mut of_node = self.input.ids_of(node);
             of_node.retain(|id| raft_id.is_none_or(|asked| asked == *id));
             if of_node.is_empty() {
                 self.notes.push(Note::NotAMember { node: node.clone(), raft_id: *raft_id });
@@ -307,11 +311,12 @@ impl<'a> Draft<'a> {
             return Ok(MembershipStep::Members(ChangeMembers::RemoveNodes(ids)));
         }
         self.check_majorities()?;
-        let (of, left) = (quorum(&self.voters), self.known.counting(&self.voters));
+        let of = quorum(&self.voters);
+        let left = self.input.counting(&self.voters);
         if left < of.size() {
             self.refused.get_or_insert(Refusal::TooFewCount { left, of });
         }
-        if ids.contains(&self.known.leader) {
+        if ids.contains(&self.input.leader) {
             return Ok(self.transfer_first());
         }
         let learners: BTreeSet<u64> = ids.difference(&voters).copied().collect();
@@ -325,7 +330,7 @@ impl<'a> Draft<'a> {
     fn replace(&mut self, node: &Name) -> Result<MembershipStep, Impossible> {
         let Candidate { raft_id: new, datacenter, .. } = self.candidate(node)?.clone();
         let node = node.clone();
-        let ids = self.known.ids_of(&node);
+        let ids = self.input.ids_of(&node);
         let old: BTreeSet<u64> = ids.iter().copied().filter(|id| *id != new).collect();
         if old.is_empty() {
             if ids.is_empty() {
@@ -366,7 +371,7 @@ impl<'a> Draft<'a> {
 
     fn lead(&mut self, node: &Name) -> Result<MembershipStep, Impossible> {
         let node = node.clone();
-        let ids = self.known.ids_of(&node);
+        let ids = self.input.ids_of(&node);
         let Some(id) = ids.iter().copied().find(|id| self.voters.contains(id)) else {
             return Err(match ids.is_empty() {
                 true => Impossible::NotAMember { node },
@@ -378,20 +383,20 @@ impl<'a> Draft<'a> {
         if self.drained.contains(&datacenter) {
             return Err(Impossible::Drained { datacenter });
         }
-        if self.known.witnesses.contains(&datacenter) {
+        if self.input.witnesses.contains(&datacenter) {
             return Err(Impossible::Witness { node, datacenter });
         }
-        let preferred = self.known.preferred.as_ref();
+        let preferred = self.input.preferred.as_ref();
         if let Some(preferred) =
             preferred.filter(|p| **p != datacenter && !self.drained.contains(*p))
         {
             self.warnings.push(Warning::PreferredElsewhere { preferred: preferred.clone() });
         }
-        if id == self.known.leader {
+        if id == self.input.leader {
             self.notes.push(Note::LeaderAlready { node });
             return Ok(MembershipStep::Nothing);
         }
-        if !self.known.responds(id) {
+        if !self.input.responds(id) {
             return Err(Impossible::Unreachable { node });
         }
         if !self.have_caught_up(&[id].into()) {
@@ -401,18 +406,21 @@ impl<'a> Draft<'a> {
     }
 
     fn drain(&mut self, datacenter: &Name) -> Result<MembershipStep, Impossible> {
-        self.has_members(datacenter)?;
-        let already = !self.drained.insert(datacenter.clone());
+        self.check_has_members(datacenter)?;
+        let was_drained = !self.drained.insert(datacenter.clone());
         let drained = self.drained.clone();
-        let is_off = |id: &u64| self.nodes.get(id).is_some_and(|n| drained.contains(&n.datacenter));
-        let rest: BTreeSet<u64> = self.voters.iter().copied().filter(|id| !is_off(id)).collect();
-        let leads_there = is_off(&self.known.leader);
-        let (of, left) = (quorum(&self.voters), self.known.counting(&rest));
-        if already {
+        let is_drained =
+            |id: &u64| self.nodes.get(id).is_some_and(|n| drained.contains(&n.datacenter));
+        let rest: BTreeSet<u64> =
+            self.voters.iter().copied().filter(|id| !is_drained(id)).collect();
+        let leads_there = is_drained(&self.input.leader);
+        let of = quorum(&self.voters);
+        let left = self.input.counting(&rest);
+        if was_drained {
             self.notes.push(Note::DrainedAlready { datacenter: datacenter.clone() });
         } else if left < of.size() {
             self.refused = Some(Refusal::NoQuorumWithout { drained: drained.clone(), left, of });
-        } else if let Some(down) = rest.iter().find(|id| !self.known.responds(**id)) {
+        } else if let Some(down) = rest.iter().find(|id| !self.input.responds(**id)) {
             self.refused =
                 Some(Refusal::DownAlready { node: self.name(*down), drained: drained.clone() });
         }
@@ -420,16 +428,16 @@ impl<'a> Draft<'a> {
             self.notes.push(Note::SpareWhileDrained { drained: drained.clone(), spare });
         }
         self.notes.push(Note::DrainedNodesVote);
-        if !already {
+        if !was_drained {
             return Ok(MembershipStep::Drain(drained));
         }
         if !leads_there {
             return Ok(MembershipStep::Nothing);
         }
-        match self.known.transfer_target(&rest, &drained) {
+        match self.input.transfer_target(&rest, &drained) {
             Some(to) => Ok(MembershipStep::Transfer(to)),
             None => {
-                self.waits = Some(Wait::NoTargetOutside { leader: self.name(self.known.leader) });
+                self.waits = Some(Wait::NoTargetOutside { leader: self.name(self.input.leader) });
                 Ok(MembershipStep::Wait)
             }
         }
@@ -437,11 +445,11 @@ impl<'a> Draft<'a> {
 
     fn undrain(&mut self, datacenter: &Name) -> Result<MembershipStep, Impossible> {
         if !self.drained.remove(datacenter) {
-            self.has_members(datacenter)?;
+            self.check_has_members(datacenter)?;
             self.notes.push(Note::NotDrained { datacenter: datacenter.clone() });
             return Ok(MembershipStep::Nothing);
         }
-        if self.known.preferred.as_ref() == Some(datacenter) {
+        if self.input.preferred.as_ref() == Some(datacenter) {
             self.notes.push(Note::LeaderReturns { datacenter: datacenter.clone() });
         }
         Ok(MembershipStep::Drain(self.drained.clone()))
@@ -451,7 +459,7 @@ impl<'a> Draft<'a> {
     fn candidate(&self, node: &Name) -> Result<&'a Candidate, Impossible> {
         let unreachable =
             |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
-        let candidate = match &self.known.candidate {
+        let candidate = match &self.input.candidate {
             Some(Ok(candidate)) => candidate,
             Some(Err(Unanswered::NoAddress)) => {
                 return Err(Impossible::NoAddress { node: node.clone() });
@@ -459,7 +467,7 @@ impl<'a> Draft<'a> {
             Some(Err(Unanswered::Failed(why))) => return Err(unreachable(why)),
             None => return Err(unreachable("it was not asked")),
         };
-        let ours = self.known.epoch;
+        let ours = self.input.epoch;
         match candidate.epoch {
             Some(theirs) if theirs != ours => {
                 Err(Impossible::OtherEpoch { node: node.clone(), theirs, ours })
@@ -470,7 +478,7 @@ impl<'a> Draft<'a> {
 
     fn may_vote(&self, id: u64) -> Result<(), Impossible> {
         let LogNode { node, datacenter } = self.nodes[&id].clone();
-        match self.known.read_regions.contains(&datacenter) {
+        match self.input.read_regions.contains(&datacenter) {
             true => Err(Impossible::ReadRegion { node, datacenter }),
             false => Ok(()),
         }
@@ -478,15 +486,16 @@ impl<'a> Draft<'a> {
 
     /// Checks the new voters.
     fn check_majorities(&mut self) -> Result<(), Impossible> {
-        let (of, responding) = (quorum(&self.voters), self.known.responding(&self.voters));
+        let of = quorum(&self.voters);
+        let responding = self.input.responding(&self.voters);
         if responding < of.size() {
             let down =
-                self.voters.iter().filter(|id| !self.known.responds(**id)).map(|id| self.name(*id));
+                self.voters.iter().filter(|id| !self.input.responds(**id)).map(|id| self.name(*id));
             return Err(Impossible::NoQuorum { of, responding, down: down.collect() });
         }
-        let before = self.known.membership.get_joint_config().last().cloned().unwrap_or_default();
-        let fatal_before = fatal(&before, &self.known.nodes());
-        let fatal = fatal(&self.voters, &self.nodes);
+        let before = self.input.membership.get_joint_config().last().cloned().unwrap_or_default();
+        let fatal_before = fatal_datacenters(&before, &self.input.nodes());
+        let fatal = fatal_datacenters(&self.voters, &self.nodes);
         let is_new =
             |new: &FatalDatacenter| fatal_before.iter().all(|old| old.datacenter != new.datacenter);
         if fatal.iter().any(is_new) && !is_planted(Bug::StatusIgnoresVoters) {
@@ -510,10 +519,10 @@ impl<'a> Draft<'a> {
     /// Whether all of these may vote or lead now; otherwise records their progress as what the plan
     /// waits for.
     fn have_caught_up(&mut self, ids: &BTreeSet<u64>) -> bool {
-        let behind = ids.iter().copied().filter(|id| !self.known.counts(*id)).map(|id| {
-            let Health { matched, responds, shortfall } = self.known.health(id);
+        let behind = ids.iter().copied().filter(|id| !self.input.counts(*id)).map(|id| {
+            let Health { matched, responds, shortfall } = self.input.health(id);
             let entries = responds.then(|| matched.map_or(0, |m| m + 1));
-            Behind { node: self.name(id), entries, of: self.known.last + 1, shortfall }
+            Behind { node: self.name(id), entries, of: self.input.last + 1, shortfall }
         });
         let behind: Vec<Behind> = behind.collect();
         let caught_up = behind.is_empty();
@@ -525,8 +534,8 @@ impl<'a> Draft<'a> {
 
     /// The leader is to be removed: another must lead first.
     fn transfer_first(&mut self) -> MembershipStep {
-        self.notes.push(Note::LeaderTransfersFirst { leader: self.name(self.known.leader) });
-        let target = |drained| self.known.transfer_target(&self.voters, drained);
+        self.notes.push(Note::LeaderTransfersFirst { leader: self.name(self.input.leader) });
+        let target = |drained| self.input.transfer_target(&self.voters, drained);
         match target(&self.drained).or(target(&BTreeSet::new())) {
             Some(to) => {
                 self.leader = Some(to);
@@ -539,7 +548,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn has_members(&self, datacenter: &Name) -> Result<(), Impossible> {
+    fn check_has_members(&self, datacenter: &Name) -> Result<(), Impossible> {
         let all: BTreeSet<Name> = self.nodes.values().map(|n| n.datacenter.clone()).collect();
         match all.contains(datacenter) {
             true => Ok(()),
@@ -549,7 +558,7 @@ impl<'a> Draft<'a> {
 
     /// The name of a member; of one that is not known, its Raft id.
     fn name(&self, id: u64) -> Name {
-        let node = self.nodes.get(&id).or(self.known.membership.get_node(&id));
+        let node = self.nodes.get(&id).or(self.input.membership.get_node(&id));
         node.map_or_else(
             || Name::new(format!("{id:x}")).expect("hexadecimal digits are a name"),
             |n| n.node.clone(),
@@ -567,16 +576,16 @@ impl<'a> Draft<'a> {
         };
         // Drained datacenters and the leader may change while another change of members is under
         // way; members may not.
-        if self.known.membership.get_joint_config().len() > 1
+        if self.input.membership.get_joint_config().len() > 1
             && matches!(step, MembershipStep::Members(_))
         {
             self.waits = Some(Wait::EarlierChange);
             step = MembershipStep::Wait;
         }
-        let voters_before: BTreeSet<u64> = self.known.membership.voter_ids().collect();
+        let voters_before: BTreeSet<u64> = self.input.membership.voter_ids().collect();
         let plan = ChangePlan {
-            at: self.known.at,
-            before: self.members(&self.known.nodes(), &voters_before),
+            at: self.input.at,
+            before: self.members(&self.input.nodes(), &voters_before),
             after: self.members(&self.nodes, &self.voters),
             drained: self.drained,
             leader: self.leader.and_then(|id| self.nodes.get(&id)).map(|n| n.node.clone()),
@@ -596,7 +605,7 @@ impl<'a> Draft<'a> {
             datacenter: node.datacenter.clone(),
             raft_id: *id,
             voter: voters.contains(id),
-            matched: self.known.health(*id).matched.map(LogIndex),
+            matched: self.input.health(*id).matched.map(LogIndex),
             lag: None,
         };
         let mut members: Vec<Member> = nodes.iter().map(member).collect();
@@ -608,7 +617,10 @@ impl<'a> Draft<'a> {
 }
 
 /// The datacenters without which these voters have no majority.
-fn fatal(voters: &BTreeSet<u64>, nodes: &BTreeMap<u64, LogNode>) -> Vec<FatalDatacenter> {
+fn fatal_datacenters(
+    voters: &BTreeSet<u64>,
+    nodes: &BTreeMap<u64, LogNode>,
+) -> Vec<FatalDatacenter> {
     let mut voters_in: BTreeMap<Name, usize> = BTreeMap::new();
     for node in voters.iter().filter_map(|id| nodes.get(id)) {
         *voters_in.entry(node.datacenter.clone()).or_default() += 1;

@@ -79,12 +79,12 @@ impl Rejoin {
             self.group.env.sleep(STEP_EVERY).await;
             let has_lost_data = self.network.witness().loss().is_some();
             let has_leader = self.group.is_leader() || self.leadership.silence() < SILENT_FOR;
-            let is_learning = self.is_learner_for_good() && self.leadership.last_heard().is_some();
-            let has_its_place = self.group.is_voter() || is_learning;
+            let is_learning = self.is_permanent_learner() && self.leadership.last_heard().is_some();
+            let is_member = self.group.is_voter() || is_learning;
             if has_lost_data && self.group.is_leader() {
                 self.restart
                     .send_replace(Some("to give up leadership, since it has lost data".into()));
-            } else if has_lost_data || !has_leader || !has_its_place {
+            } else if has_lost_data || !has_leader || !is_member {
                 if let Err(e) = self.step(has_lost_data, &mut is_recorded).await {
                     tracing::info!("this node cannot rejoin the members yet: {e}");
                 }
@@ -97,7 +97,7 @@ impl Rejoin {
     }
 
     /// Whether this node is a learner, and not one that is replacing its former Raft id.
-    fn is_learner_for_good(&self) -> bool {
+    fn is_permanent_learner(&self) -> bool {
         let own = info(&self.group, &self.store);
         let mut ids = own
             .members
@@ -137,9 +137,9 @@ impl Rejoin {
             return Ok(());
         };
         let in_read_region =
-            || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
+            || if self.is_in_read_region() { decide_in_read_region(&own, leader) } else { None };
         let is_spare = self.group.options.layout().spares.contains(&own.node);
-        let as_spare = || decide_as_spare(&own, leader).filter(|_| is_spare);
+        let as_spare = || if is_spare { decide_as_spare(&own, leader) } else { None };
         let Some(step) =
             decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare)
         else {
@@ -200,7 +200,8 @@ impl Rejoin {
             raft_id: Some(self.store.raft_id()),
             cluster: Some(self.store.cluster().clone()),
         };
-        let (disk, marker) = (self.disk.clone(), RejoinMarker::RemovingOldLog(former));
+        let disk = self.disk.clone();
+        let marker = RejoinMarker::RemovingOldLog(former);
         let failed =
             |why: String| CallError::never(Code::Storage, format!("cannot archive its log: {why}"));
         let write = move || {
@@ -312,7 +313,10 @@ fn waits_for<'a>(me: u64, members: &'a [Member], others: &[LogInfoReply]) -> Opt
         |new: &&Member| !new.voter && members.iter().any(|old| old.voter && old.node == new.node);
     let responds = |new: &&Member| others.iter().any(|info| info.raft_id == new.raft_id);
     let has_begun = members.iter().any(|member| member.raft_id == me);
-    members.iter().filter(replaces).find(responds).map(|member| &member.node).filter(|_| !has_begun)
+    if has_begun {
+        return None;
+    }
+    members.iter().filter(replaces).find(responds).map(|member| &member.node)
 }
 
 #[cfg(test)]

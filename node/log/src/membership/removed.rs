@@ -32,7 +32,7 @@ impl Removed {
         Self(runtime::Watch::channel(false).0)
     }
 
-    pub fn is_so(&self) -> bool {
+    pub fn is_removed(&self) -> bool {
         *self.0.borrow_watched()
     }
 

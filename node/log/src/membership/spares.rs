@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// The pause after an attempt, in which the members settle.
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 /// A member responds if it has answered within so many leases.
@@ -47,19 +47,23 @@ impl Spares {
         let group = &self.changes.forwarder.group;
         let mut silences: BTreeMap<Pair, Duration> = BTreeMap::new();
         loop {
-            group.env.sleep(LOOK_EVERY).await;
-            let pairs = if group.is_leader() { self.pairs() } else { self.leaders_pairs().await };
+            group.env.sleep(POLL_EVERY).await;
+            let pairs = if group.is_leader() {
+                self.pairs_as_leader()
+            } else {
+                self.pairs_as_follower().await
+            };
             let Some(pairs) = pairs else { continue };
             let longer =
-                |pair| (pair, silences.get(&pair).map_or(Duration::ZERO, |s| *s + LOOK_EVERY));
+                |pair| (pair, silences.get(&pair).map_or(Duration::ZERO, |s| *s + POLL_EVERY));
             silences = pairs.into_iter().map(longer).collect();
             if silences.is_empty() || !group.is_leader() {
                 continue;
             }
 
-            let Some(patience) = group.options.layout().spare_after else { continue };
-            for (pair, _) in silences.iter().filter(|(_, silence)| **silence >= patience) {
-                match self.exchange(*pair, patience).await {
+            let Some(spare_after) = group.options.layout().spare_after else { continue };
+            for (pair, _) in silences.iter().filter(|(_, silence)| **silence >= spare_after) {
+                match self.exchange(*pair, spare_after).await {
                     Ok(false) => continue,
                     Ok(true) => {}
                     Err(error) => {
@@ -73,7 +77,7 @@ impl Spares {
     }
 
     /// The pairs by the connections that the leader reports. Returns none if it does not respond.
-    async fn leaders_pairs(&self) -> Option<Vec<Pair>> {
+    async fn pairs_as_follower(&self) -> Option<Vec<Pair>> {
         let Forwarder { group, network, readiness } = &self.changes.forwarder;
         let own = info(group, &readiness.store);
         let (voters, learners): (Vec<&Member>, Vec<&Member>) =
@@ -81,7 +85,7 @@ impl Spares {
         if learners.is_empty() {
             return Some(Vec::new());
         }
-        let leader = network.ask(own.leader.as_ref()?, &LogStatus, LOOK_EVERY).await.ok()?;
+        let leader = network.ask(own.leader.as_ref()?, &LogStatus, POLL_EVERY).await.ok()?;
         if !leader.info.leads() {
             return None;
         }
@@ -105,10 +109,11 @@ impl Spares {
 
     /// As leader, returns the pairs of a silent voter and a learner that could replace it. Returns
     /// none while this node has not led for long enough to know.
-    fn pairs(&self) -> Option<Vec<Pair>> {
-        let (group, store) =
-            (&self.changes.forwarder.group, &self.changes.forwarder.readiness.store);
-        let (machine, silence_max) = (store.machine(), group.timers().election_max * LEASES_SILENT);
+    fn pairs_as_leader(&self) -> Option<Vec<Pair>> {
+        let group = &self.changes.forwarder.group;
+        let store = &self.changes.forwarder.readiness.store;
+        let machine = store.machine();
+        let silence_max = group.timers().election_max * LEASES_SILENT;
         if self.leadership.leading_for() <= silence_max {
             return None;
         }
@@ -122,7 +127,7 @@ impl Spares {
         let is_silent =
             |id: &u64| *id != metrics.id && silence(id).is_none_or(|silence| silence > silence_max);
         let responds = |id: &u64| silence(id).is_some_and(|silence| silence <= silence_max);
-        let are_neighbours = |voter: &LogNode, learner: &LogNode| {
+        let may_replace = |voter: &LogNode, learner: &LogNode| {
             if is_planted(Bug::SpareFromAnywhere) {
                 return true;
             }
@@ -134,17 +139,16 @@ impl Spares {
         });
         let nodes =
             |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
-        let pairs = pairs.filter(|pair| {
-            nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))
-        });
+        let pairs = pairs
+            .filter(|pair| nodes(pair).is_some_and(|(voter, learner)| may_replace(voter, learner)));
         Some(pairs.collect())
     }
 
     /// Returns whether it was attempted.
     async fn exchange(&self, (dead, spare): Pair, silence: Duration) -> Result<bool, CallError> {
-        let Some(known) = self.changes.collect(None).await? else { return Ok(false) };
-        let Some(change) = members::exchange(&known, dead, spare) else { return Ok(false) };
-        let name = |id| known.membership.get_node(&id).expect("the plan has both").node.clone();
+        let Some(input) = self.changes.collect(None).await? else { return Ok(false) };
+        let Some(change) = members::exchange(&input, dead, spare) else { return Ok(false) };
+        let name = |id| input.membership.get_node(&id).expect("the plan has both").node.clone();
         let (dead, spare) = (name(dead), name(spare));
 
         let reason = format!("it has not responded for {}", display_duration(silence));
@@ -156,7 +160,7 @@ impl Spares {
             tracing::info!("{spare} does not replace {dead}: {withheld}");
             return Ok(false);
         }
-        if self.changes.write_members(&known, change, FormerVoters::Learn).await? {
+        if self.changes.write_members(&input, change, FormerVoters::Learn).await? {
             reached(Branch::VoterReplacedBySpare);
             tracing::warn!("spare {spare} votes in place of {dead}: {reason}");
         }

@@ -57,7 +57,7 @@ const SAVE_EVERY: Duration = Duration::from_secs(2);
 pub(crate) struct Witness {
     env: Env,
     store: LogStore,
-    at_start: Holding,
+    at_start: DiskState,
     state: Mutex<State>,
 }
 
@@ -65,7 +65,7 @@ pub(crate) struct Witness {
 struct State {
     remembered: Remembered,
     /// The nodes that may know of promises that this node has made since its start.
-    met: BTreeSet<Name>,
+    compared_with: BTreeSet<Name>,
     loss: Option<Loss>,
 }
 
@@ -99,13 +99,13 @@ impl fmt::Display for Loss {
 
 /// What this node has at one time.
 #[derive(Clone, Copy, Debug)]
-struct Holding {
+struct DiskState {
     promised: Promised,
     /// The end of its log.
     last: Option<LogIndex>,
 }
 
-impl Holding {
+impl DiskState {
     fn of(store: &LogStore) -> Self {
         let state = store.state();
         // A later leader may replace entries that are not committed, and a crash loses those that
@@ -120,7 +120,7 @@ impl Holding {
     /// What this lacks of what another node remembers.
     fn lacks(&self, known: &LogWitnessReply) -> Option<Forgotten> {
         let has_seen_later_leader = self.promised.vote > known.promised.vote;
-        let matched = known.matched.filter(|_| !has_seen_later_leader);
+        let matched = if has_seen_later_leader { None } else { known.matched };
         if let Some(up_to) =
             known.promised.committed.max(matched).filter(|up_to| self.last < Some(*up_to))
         {
@@ -138,7 +138,7 @@ fn leader_of(vote: &Vote) -> (u64, u64) {
 impl Witness {
     /// `store` was just opened.
     pub fn new(env: Env, store: LogStore) -> Self {
-        Self { env, at_start: Holding::of(&store), store, state: Mutex::default() }
+        Self { env, at_start: DiskState::of(&store), store, state: Mutex::default() }
     }
 
     /// Reads what this node remembered before its start. The log does not depend on it, so a
@@ -222,13 +222,13 @@ impl Witness {
         }
     }
 
-    fn has_met(&self, node: &Name) -> bool {
-        self.state().met.contains(node)
+    fn has_compared_with(&self, node: &Name) -> bool {
+        self.state().compared_with.contains(node)
     }
 
     /// What this node must have had if another node remembers it.
-    fn holding_for(&self, node: &Name) -> Holding {
-        if self.has_met(node) { Holding::of(&self.store) } else { self.at_start }
+    fn disk_state_for(&self, node: &Name) -> DiskState {
+        if self.has_compared_with(node) { DiskState::of(&self.store) } else { self.at_start }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -248,30 +248,32 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
     let witness = network.witness();
     let report = LogWitness {
         raft_id: witness.store.raft_id(),
-        promised: witness.holding_for(node).promised,
+        promised: witness.disk_state_for(node).promised,
     };
     let known = network.ask(node, &report, ANSWER_WITHIN).await?;
     // Taken after the answer, so that it includes all that the answer can know of.
     let forgotten = if is_planted(Bug::OlderDiskUnnoticed) {
         None
     } else {
-        witness.holding_for(node).lacks(&known)
+        witness.disk_state_for(node).lacks(&known)
     };
     let mut state = witness.state();
-    if let Some(forgotten) = forgotten.filter(|_| state.loss.is_none()) {
+    if let Some(forgotten) = forgotten
+        && state.loss.is_none()
+    {
         let loss = Loss { witness: node.clone(), forgotten };
         tracing::error!("this log node has lost data: {loss}");
         reached(Branch::OlderDiskNoticed);
         state.loss = Some(loss);
     }
-    state.met.insert(node.clone());
+    state.compared_with.insert(node.clone());
     Ok(())
 }
 
 /// Waits until this node may ask another for its vote. Fails if it has lost data, or cannot meet
 /// the other.
 pub(crate) async fn before_asking(network: &Network, node: &Name) -> Result<(), CallError> {
-    if !network.witness().has_met(node) {
+    if !network.witness().has_compared_with(node) {
         compare(network, node).await?;
     }
     network.witness().check()
@@ -280,15 +282,16 @@ pub(crate) async fn before_asking(network: &Network, node: &Name) -> Result<(), 
 /// Waits until this node may accept a Raft message of another. Fails if it has lost data.
 pub(crate) async fn before_accepting(network: &Network, node: &Name) -> Result<(), CallError> {
     let witness = network.witness();
-    if !witness.has_met(node) {
+    if !witness.has_compared_with(node) {
         // In a task, because the sender may give up sooner each time.
-        let (done, met) = oneshot::channel();
+        let (done, compared) = oneshot::channel();
         witness
             .env
             .tasks()
-            .serve("log.meet", meet_or_give_up(network.clone(), node.clone(), done))
+            .serve("log.meet", compare_or_give_up(network.clone(), node.clone(), done))
             .detach();
-        met.await
+        compared
+            .await
             .map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
     }
     witness.check()
@@ -296,13 +299,13 @@ pub(crate) async fn before_accepting(network: &Network, node: &Name) -> Result<(
 
 /// A node may reach this one although this one cannot reach it, as with a wrong DNS record. Raft
 /// works then, and must go on.
-async fn meet_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>) {
+async fn compare_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>) {
     let witness = network.witness();
     let give_up = witness.env.now() + ANSWER_WITHIN;
     while let Err(e) = compare(&network, &node).await {
         if witness.env.now() >= give_up {
             tracing::info!("cannot ask {node} whether this node has lost data: {e}");
-            witness.state().met.insert(node);
+            witness.state().compared_with.insert(node);
             break;
         }
         witness.env.sleep(RETRY_EVERY).await;
@@ -314,14 +317,15 @@ async fn meet_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>
 /// Reports to all other log nodes, again and again.
 pub(crate) async fn report(group: Group, network: Network) {
     loop {
-        let (others, next_at) = (group.others(), group.env.now() + REPORT_EVERY);
+        let others = group.others();
+        let next_at = group.env.now() + REPORT_EVERY;
         let network = &network;
         let comparing = others.into_iter().map(|node| async move {
             let witness = network.witness();
             while let Err(e) = compare(network, &node).await {
                 // A node is met as soon as it has started, so that no election has to wait for
                 // that.
-                if witness.has_met(&node) || witness.env.now() >= next_at {
+                if witness.has_compared_with(&node) || witness.env.now() >= next_at {
                     tracing::debug!("cannot report to {node} what this node has on disk: {e}");
                     break;
                 }
@@ -352,7 +356,8 @@ pub(crate) async fn keep(group: Group, network: Network, disk: Arc<dyn Disk>) {
         if remembered == saved || witness.store.is_full() {
             continue;
         }
-        let (disk, content) = (disk.clone(), remembered.clone());
+        let disk = disk.clone();
+        let content = remembered.clone();
         match group.env.blocking(move || witness_file::write(&*disk, &content)).await {
             Ok(()) => saved = remembered,
             // The store reports a disk that fails.
@@ -367,16 +372,16 @@ mod tests {
 
     #[test]
     fn only_what_no_crash_and_no_later_leader_can_take_away_counts_as_lost() {
-        let holding = Holding {
+        let disk_state = DiskState {
             promised: Promised { vote: Some((3, 7)), committed: None },
             last: Some(LogIndex(50)),
         };
         let lacks = |vote, committed: u64, matched: Option<u64>| {
             let promised = Promised { vote: Some(vote), committed: Some(LogIndex(committed)) };
-            holding.lacks(&LogWitnessReply { promised, matched: matched.map(LogIndex) })
+            disk_state.lacks(&LogWitnessReply { promised, matched: matched.map(LogIndex) })
         };
         let entries = |up_to| Some(Forgotten::Entries { up_to: LogIndex(up_to) });
-        assert_eq!(holding.lacks(&LogWitnessReply::default()), None, "nothing is remembered");
+        assert_eq!(disk_state.lacks(&LogWitnessReply::default()), None, "nothing is remembered");
         assert_eq!(lacks((3, 7), 50, Some(50)), None);
         assert_eq!(lacks((2, 9), 51, None), entries(51), "a committed entry, under any leader");
         assert_eq!(

@@ -113,7 +113,8 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
         states.partition(|(node, _)| has_no_vote(node));
     survey.nodes = others;
     for (node, state) in &in_read_regions {
-        if let Some(version) = state.as_ref().ok().and_then(|state| only_copy(state, &survey)) {
+        if let Some(version) = state.as_ref().ok().and_then(|state| version_only_in(state, &survey))
+        {
             tracing::warn!(
                 "{node} is in a read region, so no recovery continues from its log, but only that \
                  log has version {version}. To keep that version, start the views of its \
@@ -125,7 +126,7 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
 }
 
 /// The last committed version of a log, if no node of the survey has got that far.
-fn only_copy(log: &LogNodeState, survey: &Survey) -> Option<Version> {
+fn version_only_in(log: &LogNodeState, survey: &Survey) -> Option<Version> {
     let info = &log.reply.status.info;
     let version = Version { epoch: info.epoch?, index: info.committed? };
     let infos =
@@ -141,8 +142,13 @@ fn is_starting(view: &ViewPlace) -> bool {
 }
 
 fn view_data(node: &Name, ViewPlace { status, place, .. }: ViewPlace) -> Option<ViewData> {
-    let (oldest, checkpoint) = (status.oldest, status.checkpoint);
-    Some(ViewData { node: node.clone(), serves: status.serves, place: place?, oldest, checkpoint })
+    Some(ViewData {
+        node: node.clone(),
+        serves: status.serves,
+        place: place?,
+        oldest: status.oldest,
+        checkpoint: status.checkpoint,
+    })
 }
 
 /// Carries out the orders of a plan: first the new epoch begins, then the other logs are archived.
@@ -223,7 +229,7 @@ fn without_spares(
     let mut voters = Vec::from_iter(
         members.iter().filter(|member| member.voter).map(|member| &member.datacenter),
     );
-    let places = |datacenter: &Name| {
+    let voters_max = |datacenter: &Name| {
         let topology = topology.as_ref()?.get();
         let log_nodes = topology.voters().filter(|node| node.datacenter == *datacenter).count();
         let spares = topology.log_spares_in(datacenter);
@@ -231,8 +237,8 @@ fn without_spares(
     };
     let mut promoted = Vec::new();
     for LogNode { node, datacenter } in joining {
-        if places(datacenter)
-            .is_none_or(|places| voters.iter().filter(|at| **at == datacenter).count() < places)
+        if voters_max(datacenter)
+            .is_none_or(|max| voters.iter().filter(|at| **at == datacenter).count() < max)
         {
             voters.push(datacenter);
             promoted.push(node.clone());
@@ -249,7 +255,8 @@ async fn change(
     patience: Duration,
     report: &mut impl FnMut(RecoveryStep),
 ) -> Result<Option<String>, CallError> {
-    let (mut deadline, mut waits) = (env.now() + patience, None);
+    let mut deadline = env.now() + patience;
+    let mut waits = None;
     loop {
         let attempt = async {
             let planned = log.change(change, None, deadline).await?;
@@ -269,7 +276,8 @@ async fn change(
                 if let Some(why) =
                     reply.plan.waits.clone().filter(|why| Some(why) != waits.as_ref())
                 {
-                    (deadline, waits) = (env.now() + patience, Some(why.clone()));
+                    deadline = env.now() + patience;
+                    waits = Some(why.clone());
                     report(RecoveryStep::Waiting { why });
                 }
                 reply

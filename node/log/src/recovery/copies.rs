@@ -37,7 +37,7 @@ pub(super) struct Copies<'a> {
 
 /// A version that views hold whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Whole {
+pub(super) struct WholeVersion {
     pub version: Version,
     pub log: Option<LogIdentity>,
     /// The command format in force there; none if a view that has the version is of an older
@@ -64,8 +64,10 @@ impl<'a> Copies<'a> {
                 copies.views.push((view, Relation::Apart));
                 continue;
             };
-            let (info, Version { epoch, index }) = (&log.reply.status.info, view.place.version);
-            let (is_current, last) = (Some(epoch) == info.epoch, info.last.unwrap_or_default());
+            let info = &log.reply.status.info;
+            let Version { epoch, index } = view.place.version;
+            let is_current = Some(epoch) == info.epoch;
+            let last = info.last.unwrap_or_default();
             let standing = log.proof.standings.get(number).copied().unwrap_or(Standing::Foreign);
             let relation = match standing {
                 Standing::Holds | Standing::Truncated => Relation::Within,
@@ -91,13 +93,13 @@ impl<'a> Copies<'a> {
     }
 
     /// The views with a relation.
-    pub fn that_are(&self, wanted: Relation) -> impl Iterator<Item = &'a ViewData> {
+    pub fn with_relation(&self, wanted: Relation) -> impl Iterator<Item = &'a ViewData> {
         self.views.iter().filter(move |(_, relation)| *relation == wanted).map(|(view, _)| *view)
     }
 
     /// Whether the database can be built from the log: it was never truncated, or views hold
     /// everything up to its first entry.
-    pub fn continue_with_log(&self) -> bool {
+    pub fn can_continue_with_log(&self) -> bool {
         let Some(log) = self.log else { return false };
         let first = log.reply.status.info.first;
         if first <= LogIndex(1) || !self.has_views {
@@ -106,7 +108,7 @@ impl<'a> Copies<'a> {
         let resumed = self
             .views
             .iter()
-            .filter_map(|(view, relation)| Some((*view, self.resumes(log, view, *relation)?)));
+            .filter_map(|(view, relation)| Some((*view, self.resume_point(log, view, *relation)?)));
         let usable: Vec<_> = resumed.filter(|(_, (at, _))| at.next() >= first).collect();
         let has_checkpoint = usable.iter().any(|(_, (_, checkpoint))| checkpoint.next() >= first);
         has_checkpoint && cover_everything(usable.iter().map(|(view, _)| *view))
@@ -114,7 +116,7 @@ impl<'a> Copies<'a> {
 
     /// The indexes of the facts and of the verdict checkpoint with which a view follows the log;
     /// none if it must be rebuilt.
-    fn resumes(
+    fn resume_point(
         &self,
         log: &LogNodeState,
         view: &ViewData,
@@ -143,12 +145,12 @@ impl<'a> Copies<'a> {
     }
 
     /// Whether views that follow the log hold all ranges.
-    pub fn follow_log(&self) -> bool {
-        cover_everything(self.that_are(Relation::Within))
+    pub fn followers_cover_everything(&self) -> bool {
+        cover_everything(self.with_relation(Relation::Within))
     }
 
     /// The newest whole version of each history that views have.
-    pub fn whole_versions(&self) -> Vec<Whole> {
+    pub fn whole_versions(&self) -> Vec<WholeVersion> {
         let history = |(view, relation): &(&ViewData, Relation)| {
             (view.place.version.epoch, *relation == Relation::Apart, view.place.log)
         };
@@ -161,16 +163,17 @@ impl<'a> Copies<'a> {
 
     /// The newest version that the log's epoch shares with views that a recovery has left behind,
     /// if all views together hold it whole.
-    pub fn common_past(&self) -> Option<Whole> {
+    pub fn common_past(&self) -> Option<WholeVersion> {
         let status = &self.log?.reply.status;
         let shared = |view: &ViewData| shared_up_to(&status.epochs, view.place.version.epoch);
         let having = |index: LogIndex| {
-            let related = self.that_are(Relation::Within).chain(self.that_are(Relation::Lost));
+            let related =
+                self.with_relation(Relation::Within).chain(self.with_relation(Relation::Lost));
             related.filter(move |view| view.has(index) && shared(view) >= Some(index))
         };
-        let partings = self.that_are(Relation::Lost).filter_map(shared);
+        let partings = self.with_relation(Relation::Lost).filter_map(shared);
         let index = partings.filter(|index| cover_everything(having(*index))).max()?;
-        Some(Whole {
+        Some(WholeVersion {
             version: Version { epoch: status.info.epoch?, index },
             log: having(index).find_map(|view| view.place.log),
             // Formats only rise, so none of these is older than the one at the index.
@@ -186,7 +189,7 @@ impl<'a> Copies<'a> {
         epoch: Epoch,
         is_apart: bool,
         log: Option<LogIdentity>,
-    ) -> Option<Whole> {
+    ) -> Option<WholeVersion> {
         let belongs = |(view, relation): &&(&ViewData, Relation)| {
             let is_of_log = view.place.log.is_none() || view.place.log == log;
             view.place.version.epoch == epoch
@@ -199,8 +202,9 @@ impl<'a> Copies<'a> {
         let applied = views.iter().map(|view| view.place.version.index);
         let index = applied.filter(|index| cover_everything(having(*index))).max()?;
         let format = having(index).find(|view| view.place.version.index == index)?.place.format;
-        let format = format.filter(|_| having(index).all(|view| view.place.format.is_some()));
-        Some(Whole {
+        let all_have_format = having(index).all(|view| view.place.format.is_some());
+        let format = if all_have_format { format } else { None };
+        Some(WholeVersion {
             version: Version { epoch, index },
             log,
             format,

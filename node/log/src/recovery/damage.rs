@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_node_rebuilds_only_beside_a_sound_majority() {
+    fn a_damaged_node_rebuilds_only_if_a_healthy_majority_remains() {
         let flag = AtomicBool::default();
         let (voting, closed) = (Service::InService(&flag), Service::OutOfService);
         let table = [

@@ -27,7 +27,7 @@ impl<'a> Responding<'a> {
 
     /// Returns the epoch of the node's log, or none without a log.
     pub fn epoch(&self) -> Option<Epoch> {
-        self.info().epoch.filter(|_| self.info().last.is_some())
+        if self.info().last.is_some() { self.info().epoch } else { None }
     }
 
     pub fn lineage(&self) -> Option<Lineage> {

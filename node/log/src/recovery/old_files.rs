@@ -26,7 +26,7 @@ const ORDER: MarkerFile = MarkerFile {
     if_damaged: "",
 };
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_SPACE_EVERY: Duration = Duration::from_secs(1);
 
 /// Deletes the files of the last automatic rebuild, and lets those of the next one be deleted. Call
 /// it when the other voters can do without this node.
@@ -41,7 +41,7 @@ pub fn keep(disk: &dyn Disk) -> Result<(), StoreError> {
 }
 
 /// The files that may be deleted. A damaged order names none.
-fn ordered(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
+fn deletable(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
     let prefix = match ORDER.read::<String>(disk) {
         Ok(Some(prefix)) => prefix,
         Ok(None) | Err(StoreError::Corrupt { .. }) => return Ok(Vec::new()),
@@ -51,7 +51,7 @@ fn ordered(disk: &dyn Disk) -> Result<Vec<String>, StoreError> {
 }
 
 fn delete(disk: &dyn Disk) -> Result<(), StoreError> {
-    for name in ordered(disk)? {
+    for name in deletable(disk)? {
         disk.remove(&name)?;
         tracing::info!("{name} of a former log is deleted");
     }
@@ -68,14 +68,15 @@ pub(crate) async fn free_when_short(
 ) {
     let Group { env, options, .. } = &group;
     loop {
-        env.sleep(LOOK_EVERY).await;
+        env.sleep(CHECK_SPACE_EVERY).await;
         let is_short = room(store.space(), options.store.reserve_bytes).is_short();
         if !is_short || is_planted(Bug::OldLogFillsDisk) {
             continue;
         }
         let files = disk.clone();
         let freeing = async {
-            let names = env.blocking(move || ordered(&*files)).await.map_err(|e| e.to_string())?;
+            let names =
+                env.blocking(move || deletable(&*files)).await.map_err(|e| e.to_string())?;
             if names.is_empty() {
                 return Ok(());
             }

@@ -11,7 +11,7 @@
 //! comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the
 //! nodes of one refuse those of the other.
 
-use super::copies::{Copies, Relation, Whole, nodes_of};
+use super::copies::{Copies, Relation, WholeVersion, nodes_of};
 use super::logs::{Logs, Responding};
 use super::survey::{Survey, ViewData};
 use crate::types::LogNode;
@@ -131,7 +131,7 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
     if logs.all.is_empty() {
         return Err(NoRecovery::NoReply { whole: newest_whole });
     }
-    let is_log_usable = copies.continue_with_log();
+    let is_log_usable = copies.can_continue_with_log();
     let planner = Planner { cluster, survey, logs, copies };
     let newer = match majority {
         Some(NoRecovery::LeaderElsewhere { .. }) => None,
@@ -145,8 +145,9 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
         whole: newest_whole,
     };
     let are_views_stranded =
-        !is_log_usable && planner.copies.that_are(Relation::Lost).next().is_some();
-    let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
+        !is_log_usable && planner.copies.with_relation(Relation::Lost).next().is_some();
+    let newer = if rivals.is_some() { None } else { newer };
+    let plan = match (newer, planner.logs.newest, majority) {
         (Some(whole), ..) => planner.continue_views(&whole)?,
         (None, Some(newest), Some(majority)) => {
             let why_not = if are_views_stranded { not_whole(newest) } else { majority };
@@ -172,9 +173,9 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     /// The newest version that views hold whole, and that the log does not lead to.
-    fn newer_than_log(&self, has_majority: bool, is_log_usable: bool) -> Option<Whole> {
+    fn newer_than_log(&self, has_majority: bool, is_log_usable: bool) -> Option<WholeVersion> {
         let Self { logs, copies, .. } = self;
-        let is_newer = |whole: &Whole| {
+        let is_newer = |whole: &WholeVersion| {
             let Version { epoch, index } = whole.version;
             match logs.newest {
                 Some(newest) if !whole.is_apart && Some(epoch) == newest.epoch() => {
@@ -200,37 +201,40 @@ impl Planner<'_> {
         // come may make that needless.
         let are_all_views_known =
             self.survey.silent_views.is_empty() && !self.survey.has_starting_views;
-        newest.or_else(|| copies.common_past().filter(|_| !is_log_usable && are_all_views_known))
+        if newest.is_none() && !is_log_usable && are_all_views_known {
+            return copies.common_past();
+        }
+        newest
     }
 
-    fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
+    fn two_databases(&self, whole: &WholeVersion) -> Option<NoRecovery> {
         // After a recovery, such a view would take its own entry at that index for the one that was
         // kept.
         let is_mistakable =
             |view: &ViewData| view.place.log == whole.log && view.place.version >= whole.version;
-        let following = || self.copies.that_are(Relation::Within);
-        let are_two =
-            whole.is_apart && (self.copies.follow_log() || following().any(is_mistakable));
-        let (version, apart) = (whole.version, whole.views.clone());
+        let following = || self.copies.with_relation(Relation::Within);
+        let are_two = whole.is_apart
+            && (self.copies.followers_cover_everything() || following().any(is_mistakable));
         are_two.then(|| NoRecovery::TwoDatabases {
             following: nodes_of(following()),
-            version,
-            apart,
+            version: whole.version,
+            apart: whole.views.clone(),
         })
     }
 
     /// The newest log begins an epoch.
     fn continue_log(&self, newest: Responding<'_>) -> Plan {
         let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
-        let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
+        let epoch = self.new_epoch(newest, None);
+        let committed = self.copies.committed;
         let kept = if is_planted(Bug::RecoveryKeepsOtherReaders) { last } else { committed };
         let part = RecoverPart::Continue { epoch, committed: kept };
         let mut warnings = vec![Warning::EntriesLost { after: last }];
         if last > committed {
             warnings.push(Warning::MaybeUncommitted { count: last.0 - committed.0, last });
         }
-        warnings.extend(going_back(self.copies.that_are(Relation::Ahead), committed));
-        let apart = nodes_of(self.copies.that_are(Relation::Apart));
+        warnings.extend(going_back(self.copies.with_relation(Relation::Ahead), committed));
+        let apart = nodes_of(self.copies.with_relation(Relation::Apart));
         warnings.extend((!apart.is_empty()).then_some(Warning::ViewsApart { views: apart }));
         for node in self.logs.current().filter(|node| node.info().first < first) {
             warnings.push(Warning::OlderEntries {
@@ -244,8 +248,8 @@ impl Planner<'_> {
     }
 
     /// A new log begins after a version of the views.
-    fn continue_views(&self, whole: &Whole) -> Result<Plan, NoRecovery> {
-        let Whole { version, log, format, views, is_apart } = whole.clone();
+    fn continue_views(&self, whole: &WholeVersion) -> Result<Plan, NoRecovery> {
+        let WholeVersion { version, log, format, views, is_apart } = whole.clone();
         // An empty node, if there is one: it has nothing to archive before the epoch exists.
         let founder =
             self.logs.all.iter().copied().min_by_key(|node| (node.epoch().is_some(), node.name));
@@ -293,18 +297,21 @@ impl Planner<'_> {
             .filter(|node| node.info().epoch.is_some())
             .map(|node| order(node, archive.clone()));
         let orders = [order(founder, part)].into_iter().chain(archived).collect();
-        let (unreachable, silent) = (self.unreachable(), &self.survey.silent_views);
+        let unreachable = self.unreachable();
+        let silent = &self.survey.silent_views;
         warnings
             .extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));
         warnings.extend((!unreachable.is_empty()).then_some(Warning::UnreachableMayRun));
-        let (founder, joining) = (founder.name.clone(), others().map(log_node).collect());
+        let joining = others().map(log_node).collect();
+        let founder = founder.name.clone();
         Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings }
     }
 
     /// The log works. What an earlier recovery or a restore has left to do, if anything.
     fn complete(&self, newest: Responding<'_>) -> Option<Plan> {
-        let (epoch, founder, members) =
-            (newest.epoch()?, newest.name.clone(), &newest.info().members);
+        let epoch = newest.epoch()?;
+        let founder = newest.name.clone();
+        let members = &newest.info().members;
         let archive = RecoverPart::SetAside { epoch, founder: founder.clone() };
         let orders = self.logs.superseded().map(|node| order(node, archive.clone())).collect();
         let should_vote = |node: &Responding<'_>| {
@@ -318,8 +325,9 @@ impl Planner<'_> {
         };
         let joining: Vec<_> =
             self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
-        let (source, unreachable, warnings) =
-            (Source::Begun, self.unreachable(), self.lost_entries(newest));
+        let source = Source::Begun;
+        let unreachable = self.unreachable();
+        let warnings = self.lost_entries(newest);
         let plan =
             Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
         (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
@@ -345,7 +353,8 @@ impl Planner<'_> {
             .max()
             .flatten()
             .max(base.map(|base| base.epoch));
-        let drawn = hash(&(self.cluster, "epoch", founder.name, base, self.facts())) % EPOCHS_DRAWN;
+        let drawn =
+            hash(&(self.cluster, "epoch", founder.name, base, self.log_ends())) % EPOCHS_DRAWN;
         Epoch(newest.map_or(1, |epoch| epoch.0) + 1 + drawn)
     }
 
@@ -357,11 +366,11 @@ impl Planner<'_> {
     }
 
     /// The state of the log nodes that a new epoch depends on.
-    fn facts(&self) -> Vec<(&Name, LogEnd)> {
-        let mut facts: Vec<_> =
+    fn log_ends(&self) -> Vec<(&Name, LogEnd)> {
+        let mut log_ends: Vec<_> =
             self.logs.all.iter().map(|node| (node.name, node.state.reply.end())).collect();
-        facts.sort();
-        facts
+        log_ends.sort();
+        log_ends
     }
 
     /// Sets the token, unless a node still has to carry out another plan. What changes without
@@ -404,8 +413,8 @@ fn depend_on_one_datacenter(members: &[Member]) -> bool {
     voters.iter().any(|voter| 2 * left_without(&voter.datacenter) <= voters.len())
 }
 
-fn hash(facts: &impl Serialize) -> u64 {
-    let hash = blake3::hash(&codec::encode(facts));
+fn hash(value: &impl Serialize) -> u64 {
+    let hash = blake3::hash(&codec::encode(value));
     u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes"))
 }
 

@@ -44,7 +44,8 @@ pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
     };
     rejoin_marker::write(disk, &RejoinMarker::RemovingOldLog(former.clone()))?;
     let prefix = unused_prefix(disk)?;
-    let (mut archived, mut bytes) = (Vec::new(), 0);
+    let mut archived = Vec::new();
+    let mut bytes = 0;
     for file in files {
         if delete {
             disk.remove(&file)?;

@@ -149,7 +149,8 @@ async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
     log.disk.settled().await.map_err(|e| RecoverError::Storage(e.to_string()))?;
     let why = format!("to carry out the recovery plan {:016x}", order.token);
     tracing::warn!("{this} restarts {why}");
-    let (env, restart) = (log.group.env.clone(), log.restart.clone());
+    let env = log.group.env.clone();
+    let restart = log.restart.clone();
     let restarting = async move {
         env.sleep(RESTART_AFTER).await;
         restart.send_replace(Some(why));

@@ -114,7 +114,7 @@ pub fn carry_out_pending(
             let BeginEpoch { token, seen, .. } = &order.begin;
             let archived = match seen.last {
                 Some(_) => Some(archive(disk.clone(), options, *token, seen)?),
-                None => changed(disk.clone(), options, seen)?.map(Outcome::Ignored),
+                None => difference_from_plan(disk.clone(), options, seen)?.map(Outcome::Ignored),
             };
             match archived {
                 Some(ignored @ Outcome::Ignored(_)) => ignored,
@@ -186,7 +186,7 @@ fn found(
     order: &FoundLog,
     new_epoch: &NewEpoch,
 ) -> Result<Outcome, StoreError> {
-    for name in disk.list()?.iter().filter(|name| !stays(name)) {
+    for name in disk.list()?.iter().filter(|name| !is_outside_log(name)) {
         disk.remove(name)?;
     }
     disk.sync_dir()?;
@@ -203,10 +203,10 @@ fn archive(
 ) -> Result<Outcome, StoreError> {
     let prefix = format!("{ARCHIVE_PREFIX}{token:016x}-");
     let is_interrupted = disk.list()?.iter().any(|name| name.starts_with(&prefix));
-    if !is_interrupted && let Some(why) = changed(disk.clone(), options, seen)? {
+    if !is_interrupted && let Some(why) = difference_from_plan(disk.clone(), options, seen)? {
         return Ok(Outcome::Ignored(why));
     }
-    for name in disk.list()?.iter().filter(|name| !stays(name)) {
+    for name in disk.list()?.iter().filter(|name| !is_outside_log(name)) {
         disk.rename(name, &format!("{prefix}{name}"))?;
     }
     disk.sync_dir()?;
@@ -215,12 +215,12 @@ fn archive(
 }
 
 /// Whether a file is not one of the current log.
-fn stays(name: &str) -> bool {
+fn is_outside_log(name: &str) -> bool {
     name == pending_order::PENDING || name == RESERVE || name.starts_with(ARCHIVE_PREFIX)
 }
 
 /// How the log differs from the one that a plan has seen, if it does.
-fn changed(
+fn difference_from_plan(
     disk: Arc<dyn Disk>,
     options: &StoreOptions,
     seen: &LogEnd,

@@ -47,8 +47,9 @@ impl MarkerFile {
         let Some((header, value)) = bytes.split_at_checked(HEADER_BYTES) else {
             return Err(corrupt("its header is incomplete".into()));
         };
-        let (format, sum) = (header[0], &header[1..]);
-        if format > self.format && sum == checksum(&[&[format], value].concat()) {
+        let format = header[0];
+        let stored_checksum = &header[1..];
+        if format > self.format && stored_checksum == checksum(&[&[format], value].concat()) {
             return Err(StoreError::UnknownFormat {
                 file: self.name.into(),
                 found: format.into(),
@@ -58,7 +59,7 @@ impl MarkerFile {
         if format != self.format {
             return Err(corrupt("its format byte is damaged".into()));
         }
-        if sum != checksum(value) {
+        if stored_checksum != checksum(value) {
             return Err(corrupt("checksum mismatch".into()));
         }
         codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string()))

@@ -18,7 +18,7 @@ const BYTES_MIN: u64 = 4 << 20;
 /// The size beside a large log: as much as may wait for the disk when it fills up.
 const BYTES_MAX: u64 = 64 << 20;
 /// Between both sizes, the file has this part of the log's.
-const ONE_IN: u64 = 4;
+const LOG_SIZE_DIVISOR: u64 = 4;
 /// The first step in which space is given back. Each further one doubles what is given back, but
 /// leaves half of the rest.
 const STEP_BYTES: u64 = 256 << 10;
@@ -48,12 +48,13 @@ impl ReserveFile {
 
     /// Sets the wanted size for a log of this size.
     pub fn fit(&mut self, log_bytes: u64, bytes_max: u64) {
-        let fitting = (log_bytes / ONE_IN / BYTES_MIN * BYTES_MIN).clamp(BYTES_MIN, BYTES_MAX);
+        let fitting =
+            (log_bytes / LOG_SIZE_DIVISOR / BYTES_MIN * BYTES_MIN).clamp(BYTES_MIN, BYTES_MAX);
         self.wanted_bytes = self.wanted_bytes.max(fitting).min(bytes_max);
     }
 
     /// Reads the size again: [`drawing_on_reserve`] or an operator may have shortened the file.
-    pub fn look(&mut self, disk: &dyn Disk) -> Result<(), StoreError> {
+    pub fn refresh(&mut self, disk: &dyn Disk) -> Result<(), StoreError> {
         self.bytes = allocated(disk)?;
         Ok(())
     }
@@ -64,13 +65,13 @@ impl ReserveFile {
             return Ok(());
         }
         match self.allocate(disk) {
-            Err(e) if e.is_disk_full() => self.look(disk),
+            Err(e) if e.is_disk_full() => self.refresh(disk),
             result => result,
         }
     }
 
     fn allocate(&mut self, disk: &dyn Disk) -> Result<(), StoreError> {
-        self.look(disk)?;
+        self.refresh(disk)?;
         let file = if self.bytes == 0 { disk.create(RESERVE)? } else { disk.open(RESERVE)? };
         disk.allocate(RESERVE, self.wanted_bytes)?;
         file.sync_data()?;
@@ -81,7 +82,7 @@ impl ReserveFile {
 
     /// Gives back some space. False if there is none left.
     pub fn release(&mut self, disk: &dyn Disk) -> Result<bool, StoreError> {
-        self.look(disk)?;
+        self.refresh(disk)?;
         if self.bytes == 0 {
             return Ok(false);
         }
@@ -157,7 +158,7 @@ mod tests {
             write(100).unwrap();
             assert_eq!(disk.len(RESERVE).unwrap(), BYTES_MIN - STEP_BYTES);
             assert!(write(BYTES_MIN + 1).unwrap_err().is_disk_full());
-            reserve.look(&disk).unwrap();
+            reserve.refresh(&disk).unwrap();
             reserve.fill(&disk).unwrap();
             assert_eq!(disk.len(RESERVE).unwrap(), BYTES_MIN);
         });

@@ -99,8 +99,8 @@ impl LogStore {
         let last = last.or(metadata.purged);
         let next =
             journaled.first().map(|entry| entry.log_id.index).or(last.map(|id| id.index + 1));
-        let (mut cache, mut memberships) =
-            (EntryCache::new(next, cache_bytes), Memberships::new(next.unwrap_or(0)));
+        let mut cache = EntryCache::new(next, cache_bytes);
+        let mut memberships = Memberships::new(next.unwrap_or(0));
         for entry in journaled {
             memberships.push(&entry);
             cache.push(entry);
@@ -421,7 +421,9 @@ impl LogStore {
         on_failure: impl FnOnce(StoreError) -> io::Error,
     ) -> io::Result<Vec<Entry>> {
         'again: loop {
-            let (mut found, mut next, mut budget) = (Vec::new(), from, ReadBudget::new(max_bytes));
+            let mut found = Vec::new();
+            let mut next = from;
+            let mut budget = ReadBudget::new(max_bytes);
             let generation = self.shared.state().generation;
             loop {
                 let (segments, disk_to) = {
@@ -446,7 +448,8 @@ impl LogStore {
                     }
                     (state.segments_of(next, to.min(cached - 1)), to.min(cached - 1))
                 };
-                let (shared, mut left) = (self.shared.clone(), budget);
+                let shared = self.shared.clone();
+                let mut left = budget;
                 let read = move || {
                     shared
                         .segments

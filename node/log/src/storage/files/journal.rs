@@ -70,7 +70,7 @@ struct JournalFile {
 /// A journal that was read and checked, and not yet written to.
 pub struct FoundJournal {
     file: Option<(DiskFile, Contents)>,
-    read: Read,
+    read: Replay,
     /// The newest entry of the log, or the newest removed one.
     last: Option<u64>,
 }
@@ -87,7 +87,7 @@ impl FoundJournal {
         if is_planted(Bug::LostJournalTakenForEmpty) {
             is_needed = false;
         }
-        let absent = FoundJournal { file: None, read: Read::default(), last: known };
+        let absent = FoundJournal { file: None, read: Replay::default(), last: known };
         if !disk.list()?.iter().any(|name| name == JOURNAL) {
             let why = "the file is missing, with the newest entries";
             return if is_needed { Err(corrupt(why.into())) } else { Ok(absent) };
@@ -123,7 +123,7 @@ impl Journal {
         let blocks = u32::try_from(bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
         let mut journal = Self { disk, blocks, file: None, entries: Vec::new(), bytes: 0 };
         let Some((file, contents)) = found.file else { return Ok(journal) };
-        let Read { entries, next, previous } = found.read;
+        let Replay { entries, next, previous } = found.read;
         let mut file = JournalFile {
             file,
             blocks: contents.blocks(),
@@ -208,7 +208,8 @@ impl Journal {
         match &mut self.file {
             Some(file) if !file.is_clear => {
                 file.clear_from(0)?;
-                (file.next, file.is_clear) = (0, true);
+                file.next = 0;
+                file.is_clear = true;
                 Ok(())
             }
             _ => Ok(()),
@@ -240,7 +241,8 @@ impl JournalFile {
             named(self.file.sync_data())?;
         }
         self.mark(next, entries.last().expect("an append has entries").log_id.index)?;
-        (self.next, self.previous) = (next, previous);
+        self.next = next;
+        self.previous = previous;
         Ok(true)
     }
 
@@ -279,7 +281,7 @@ struct Contents(Bytes);
 
 /// What a journal holds beyond what is known.
 #[derive(Default)]
-struct Read {
+struct Replay {
     entries: Vec<Entry>,
     next: u32,
     previous: Checksum,
@@ -325,15 +327,17 @@ impl Contents {
         )))
     }
 
-    fn read(&self, known: Option<u64>) -> Result<Read, StoreError> {
-        let (mut entries, mut next, mut previous): (Vec<Entry>, u32, Option<Checksum>) =
-            (Vec::new(), 0, None);
+    fn read(&self, known: Option<u64>) -> Result<Replay, StoreError> {
+        let mut entries: Vec<Entry> = Vec::new();
+        let mut next: u32 = 0;
+        let mut previous: Option<Checksum> = None;
         let mut last = known;
         while next < self.blocks()
             && let Some(record) = self.record(next)
             && previous.is_none_or(|previous| previous == record.previous)
         {
-            (next, previous) = (next + record.blocks, Some(record.checksum));
+            next += record.blocks;
+            previous = Some(record.checksum);
             for entry in record.entries.into_iter().filter(|entry| Some(entry.log_id.index) > known)
             {
                 let index = entry.log_id.index;
@@ -350,7 +354,7 @@ impl Contents {
             let why = format!("its block {next} is damaged: entries are missing ({after})");
             return Err(corrupt(why));
         }
-        Ok(Read { entries, next, previous: previous.unwrap_or_default() })
+        Ok(Replay { entries, next, previous: previous.unwrap_or_default() })
     }
 }
 

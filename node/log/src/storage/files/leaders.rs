@@ -67,13 +67,17 @@ impl Leaders {
             return Ok(());
         }
         let mut reader = Reader { segments, open: None };
-        let (mut first, last) = (reader.log_id(next)?, reader.log_id(upto)?);
+        let mut first = reader.log_id(next)?;
+        let last = reader.log_id(upto)?;
         while first.leader_id != last.leader_id {
             let (mut same, mut other) = (first, last);
             while other.index - same.index > 1 {
                 let middle = reader.log_id(same.index + (other.index - same.index) / 2)?;
-                *(if middle.leader_id == first.leader_id { &mut same } else { &mut other }) =
-                    middle;
+                if middle.leader_id == first.leader_id {
+                    same = middle;
+                } else {
+                    other = middle;
+                }
             }
             self.push(same);
             first = other;

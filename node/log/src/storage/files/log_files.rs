@@ -249,7 +249,7 @@ impl LogFiles {
         }
         self.leaders.remove_from(index);
         if self.last.is_some_and(|last| last >= index) {
-            self.last = index.checked_sub(1).filter(|_| !self.segments.is_empty());
+            self.last = if self.segments.is_empty() { None } else { index.checked_sub(1) };
         }
         if let Some(segment) = self.segments.last() {
             segment.open_for_writing()?;

@@ -185,7 +185,8 @@ impl MetadataFile {
         let (db, found, found_leaders) = guarded(METADATA, || {
             let db = database(file, METADATA)?;
             let read = db.begin_read().at(METADATA)?;
-            let (found, found_leaders) = (values(&read, TABLE)?, values(&read, LEADERS)?);
+            let found = values(&read, TABLE)?;
+            let found_leaders = values(&read, LEADERS)?;
             Ok((db, found, found_leaders))
         })?;
         let mut metadata = decode(&found)?;
@@ -230,7 +231,8 @@ impl MetadataFile {
             change(&write, LEADERS, &self.written_leaders, &leaders)?;
             write.commit().at(METADATA)
         })?;
-        (self.written, self.written_leaders) = (wanted, leaders);
+        self.written = wanted;
+        self.written_leaders = leaders;
         Ok(())
     }
 
@@ -334,8 +336,10 @@ fn decode_leaders(
     let ids = found.get(LAST_ENTRIES)?;
     let wanted =
         checksum([("meta", metadata.get(CHECKSUM)?.as_slice()), (LAST_ENTRIES, ids)].into_iter());
-    let ids: Vec<StoredLogId> =
-        codec::decode(ids).ok().filter(|_| found.get(CHECKSUM).is_some_and(|c| *c == wanted))?;
+    if *found.get(CHECKSUM)? != wanted {
+        return None;
+    }
+    let ids: Vec<StoredLogId> = codec::decode(ids).ok()?;
     Some(Leaders::new(ids.into_iter().map(Into::into).collect()))
 }
 

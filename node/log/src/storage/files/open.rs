@@ -109,12 +109,11 @@ fn open_files(
     check_committed(last, &metadata)?;
     check_vote(last, &metadata)?;
     let journal = Journal::open(disk.clone(), options.journal_bytes, journal)?;
-    let (segment_bytes, saved) = (options.segment_bytes, metadata.clone());
     let files = LogFiles::new(
         disk.clone(),
         metadata_file,
-        saved,
-        segment_bytes,
+        metadata.clone(),
+        options.segment_bytes,
         segments,
         journal,
         in_segments,

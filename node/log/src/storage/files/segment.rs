@@ -245,12 +245,12 @@ impl Segment {
                 Err(StoreError::Database { source: redb::Error::PreviousIo, .. }) => Some(true),
                 _ => None,
             };
-            if let (Some(earlier), File::Sealed(_)) = (failed, &*file) {
+            if let (Some(failed_earlier), File::Sealed(_)) = (failed, &*file) {
                 drop(file);
                 if let Err(e) = self.close_sealed() {
                     tracing::debug!("closing after a failed read: {e}");
                 }
-                if earlier {
+                if failed_earlier {
                     continue;
                 }
             }

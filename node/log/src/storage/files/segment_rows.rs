@@ -33,7 +33,8 @@ pub fn append(
     entries: &[Entry],
     bytes_max: u64,
 ) -> Result<(usize, u64), StoreError> {
-    let (mut count, mut bytes) = (0, 0);
+    let mut count = 0;
+    let mut bytes = 0;
     let mut runs = transaction.open_table(RUNS).at(file)?;
     while let Some(first) = entries.get(count)
         && (count == 0 || bytes < bytes_max)
@@ -79,7 +80,8 @@ pub struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     pub fn open(transaction: &ReadTransaction, file: &'a str) -> Result<Self, StoreError> {
-        let (singles, runs) = (table(transaction, SINGLES, file)?, table(transaction, RUNS, file)?);
+        let singles = table(transaction, SINGLES, file)?;
+        let runs = table(transaction, RUNS, file)?;
         if singles.is_none() && runs.is_none() {
             return Err(StoreError::Corrupt {
                 file: file.into(),

@@ -74,7 +74,7 @@ impl WriteQueue {
             interrupted: false,
             closed: false,
         };
-        queue.look_at_space()?;
+        queue.refresh_space()?;
         Ok(queue)
     }
 
@@ -87,7 +87,7 @@ impl WriteQueue {
     /// the last removed one.
     pub fn durable_end(&self) -> Option<u64> {
         // An interrupted change may not have saved the metadata.
-        let purged = self.files.purged().filter(|_| !self.interrupted);
+        let purged = if self.interrupted { None } else { self.files.purged() };
         self.files.last().max(purged.map(|id| id.index))
     }
 
@@ -175,7 +175,7 @@ impl WriteQueue {
                 return Err(StoreError::Corrupt { file: file.clone(), why: why.clone() });
             }
         }
-        self.look_at_space()?;
+        self.refresh_space()?;
         loop {
             let progress = self.write_what_fits()?;
             let lacks_space =
@@ -186,10 +186,10 @@ impl WriteQueue {
         }
     }
 
-    fn look_at_space(&mut self) -> Result<(), StoreError> {
+    fn refresh_space(&mut self) -> Result<(), StoreError> {
         self.space = self.disk.space()?;
         if self.status != SpaceStatus::Sufficient {
-            self.reserve_file.look(&*self.disk)?;
+            self.reserve_file.refresh(&*self.disk)?;
         }
         // What the reserve file has given back is not there for clients.
         let free_bytes = self.space.free_bytes.saturating_sub(self.reserve_file.missing_bytes());
@@ -237,7 +237,8 @@ impl WriteQueue {
         let Some(upto) = self.changes.iter().filter_map(upto).max() else { return Ok(()) };
         // A start applies the entries after the saved position again, so that must not lie before
         // `upto`. The newest position may name entries that still wait.
-        if let Some(waiting) = self.waiting_machine().filter(|_| self.files.applied() < Some(upto))
+        if self.files.applied() < Some(upto)
+            && let Some(waiting) = self.waiting_machine()
         {
             let Some(rewound) = waiting.rewound(upto) else { return Ok(()) };
             self.files.set_progress(None, Some(&Arc::new(rewound)));

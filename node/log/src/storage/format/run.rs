@@ -112,7 +112,8 @@ pub fn decode_run(first: u64, bytes: &Bytes) -> Result<Vec<Entry>, EntryError> {
     if bytes[CHECKSUM] != checksum(first, bytes) {
         return Err(EntryError::RunChecksum { first });
     }
-    let (mut entries, mut rest) = (Vec::new(), &bytes[HEADER_BYTES..]);
+    let mut entries = Vec::new();
+    let mut rest = &bytes[HEADER_BYTES..];
     while !rest.is_empty() {
         let (entry, after) = decode_entry(first + entries.len() as u64, bytes, rest)?;
         entries.push(entry);

@@ -25,7 +25,7 @@ pub struct Promises {
     longest: Duration,
     until: Duration,
     /// The leader to which nothing is promised any more.
-    left: Option<Vote>,
+    abandoned: Option<Vote>,
 }
 
 /// The start of a process, which must keep the promises of the one before.
@@ -45,7 +45,8 @@ impl LogStore {
         disk: &Arc<dyn Disk>,
         start: Start,
     ) -> Result<(), StoreError> {
-        let (env, files) = (&self.shared.env, disk.clone());
+        let env = &self.shared.env;
+        let files = disk.clone();
         let recorded = env.blocking(move || promise_file::read(&*files)).await?;
         if self.vote().is_some() {
             outlast(env, start.at + recorded.unwrap_or(start.unrecorded)).await;
@@ -70,7 +71,7 @@ impl LogStore {
         let mut state = self.shared.state();
         let is_same =
             |other: Option<Vote>| other.is_some_and(|other| other.leader_id == vote.leader_id);
-        if !is_same(state.vote) || is_same(state.promises.left) {
+        if !is_same(state.vote) || is_same(state.promises.abandoned) {
             return None;
         }
 
@@ -85,7 +86,7 @@ impl LogStore {
         let until = {
             let mut state = self.shared.state();
             if state.vote.is_some_and(|own| own.leader_id == vote.leader_id) {
-                state.promises.left = Some(vote);
+                state.promises.abandoned = Some(vote);
             }
             state.promises.until
         };

@@ -24,7 +24,7 @@ const REQUEST_BYTES: usize = 128 << 10;
 const READ_DAMAGED_EVERY: Duration = Duration::from_millis(100);
 
 /// How often a purge that takes long looks whether the disk is full or slow.
-const LOOK_AFTER: Duration = Duration::from_millis(100);
+const CHECK_PURGE_EVERY: Duration = Duration::from_millis(100);
 /// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and
 /// would lose its quorum.
 const PURGE_WAITS_MAX: Duration = Duration::from_millis(250);
@@ -245,7 +245,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
         });
         let mut purging = std::pin::pin!(purging);
         loop {
-            match self.shared.env.timeout(LOOK_AFTER, &mut purging).await {
+            match self.shared.env.timeout(CHECK_PURGE_EVERY, &mut purging).await {
                 Ok(purged) => return purged,
                 Err(_) if self.waits_for_space() || self.busy_for() >= PURGE_WAITS_MAX => {
                     return Ok(());

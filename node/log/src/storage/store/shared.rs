@@ -96,7 +96,8 @@ impl Shared {
 
     /// Called by the writer when changes are durable.
     pub fn set_written(&self, queue: &WriteQueue, bytes: u64) {
-        let (mut state, segments) = (self.state(), queue.segments());
+        let mut state = self.state();
+        let segments = queue.segments();
         let same = state.segments.iter().map(|s| s.record).eq(segments.iter().map(|s| s.record));
         if !same {
             state.segments = segments.to_vec();

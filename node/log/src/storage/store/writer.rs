@@ -186,7 +186,8 @@ pub async fn write(
 
 /// Returns how far the changes are made, and the size of all segment files.
 fn write_and_fill_reserve(queue: &mut WriteQueue) -> Result<(Progress, u64), StoreError> {
-    let (progress, bytes) = (queue.write()?, queue.bytes()?);
+    let progress = queue.write()?;
+    let bytes = queue.bytes()?;
     if progress == Progress::Complete && !queue.is_closed() {
         queue.fill_reserve(bytes)?;
     }
@@ -225,7 +226,9 @@ fn group(
     first: Request,
     requests: &mut mpsc::UnboundedReceiver<Request>,
 ) -> (Vec<Change>, Reports) {
-    let (mut changes, mut reports, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut changes = Vec::new();
+    let mut reports = Vec::new();
+    let mut bytes = 0;
     queued("log.writer", requests.len());
     let mut next = Some(first);
     while let Some(request) = next {
