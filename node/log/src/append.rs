@@ -6,9 +6,9 @@
 //! again under the same origin, so appends are at-least-once. Every proposal is answered within its
 //! deadline, with its index or with an error.
 //!
-//! Small entries and bulk entries take this way apart, each [`Class`] on its own streams. The
-//! leader's [`backlog`] admits bulk entries only as fast as a majority takes them, so a small entry
-//! finds little in front of it.
+//! Small entries and bulk entries travel separately: each [`Class`] has its own queue and streams.
+//! The leader's [`backlog`] admits bulk entries only as fast as a majority stores them, so a small
+//! entry waits behind few bytes.
 
 pub(crate) mod backlog;
 mod forward;
@@ -46,8 +46,8 @@ const CALL_BYTES_MAX: usize = 8 << 20;
 /// While the log has a leader and a quorum, a stream of bulk entries may be without an answer for
 /// this long. The largest entry takes that time at 250 kbit/s.
 const BULK_SILENCE_MAX: Duration = Duration::from_secs(30);
-/// The pause after openraft refuses proposals. A new leader does so until a majority has answered
-/// it. Shorter than any round trip between datacenters.
+/// The pause after openraft refuses proposals, as a new leader does until a majority has answered.
+/// The pause is shorter than any round trip between datacenters.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The dependencies of the appends of one class. Cheap to clone.
@@ -94,8 +94,8 @@ pub(super) async fn append(
                 silent_since = group.env.now();
                 let mut indexes = vec![first?];
                 pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
-                // Include all other answers that are available. A channel that is closed without
-                // one must stay for `first_answer`.
+                // Include all other answers that are available. A channel that was closed without
+                // an answer stays in `pending`, so that `first_answer` reports it.
                 while let Some(next) = pending.front_mut().filter(|next| !next.answer.is_empty()) {
                     let Ok(answer) = next.answer.try_recv() else { break };
                     indexes.push(answer?);
@@ -103,8 +103,8 @@ pub(super) async fn append(
                 }
                 let epoch = readiness.epoch()?;
                 indexes.iter().for_each(|index| probe::released(epoch, *index));
-                // This node has the entries up to an answer, unless the leader has given that, with
-                // a mark of its own.
+                // Usually this node's store has the entries up to an answered index, and so knows
+                // their marks. If the leader answered first, its answer carried the newest mark.
                 let newest_mark =
                     LogIndex(readiness.store.newest_mark().max(queue.newest_leader_mark()));
                 call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark })
@@ -220,8 +220,9 @@ impl Appends {
         self.queue.of_class(self.class)
     }
 
-    /// Waits for the oldest answer, at most until its deadline. That of a bulk entry moves while
-    /// the log works. Safe to cancel.
+    /// Waits for the answer to the oldest proposal, at most until its deadline. The deadline of a
+    /// bulk entry is extended while the log has a working leader, up to [`BULK_SILENCE_MAX`] after
+    /// `silent_since`. Safe to cancel.
     async fn first_answer(
         &self,
         pending: &mut VecDeque<PendingAnswer>,
@@ -245,9 +246,9 @@ impl Appends {
         }
     }
 
-    /// Whether this leader has stopped hearing a majority, and openraft would still accept
-    /// proposals. Its entries may still reach the voters, which cannot agree on the newest log, and
-    /// so on a successor, while their logs grow.
+    /// Whether this leader no longer hears a majority, although openraft would still accept
+    /// proposals. The leader must then propose nothing: its entries may still reach the voters, and
+    /// while their logs grow, they cannot agree on the newest log, and so on a successor.
     fn has_just_lost_majority(&self) -> bool {
         let now = self.group.env.now();
         let options = &self.group.options;
@@ -256,7 +257,8 @@ impl Appends {
             && answers.has_majority(now, self.group.timers().election_max)
     }
 
-    /// Whether the leader has been in contact with this node and with a majority just now.
+    /// Whether the leader has been in contact with this node and with a majority within two
+    /// election timeouts.
     fn has_working_leader(&self) -> bool {
         let within = self.group.timers().election_max * 2;
         match self.group.is_leader() {

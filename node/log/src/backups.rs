@@ -1,7 +1,8 @@
-//! What the writers of continuous backups have reported to this node.
+//! What the agents of continuous backups have reported to this node. The wire messages call a
+//! backup agent a *writer*.
 //!
-//! The reports are kept in the file `backups`, so that a backup whose writer has died is still
-//! missed after a restart.
+//! The reports are kept in the file `backups`, so that a backup whose agent has died is still
+//! reported as overdue after a restart.
 
 pub(crate) mod fence;
 mod table;
@@ -28,7 +29,7 @@ use tokio::time::Instant;
 const FILE: MarkerFile =
     MarkerFile { name: "backups", temporary_name: "backups.new", format: 1, if_damaged: "" };
 
-/// How often progress is saved while it goes on.
+/// How often the reports are saved while a backup keeps advancing.
 const SAVE_EVERY: Duration = Duration::from_secs(30);
 
 /// Progress that has stood still for this long is saved at once.
@@ -37,18 +38,19 @@ const SETTLED_AFTER: Duration = Duration::from_secs(2);
 /// How long a report waits for its newest entry, which may still be on its way to this node.
 const PROVED_WITHIN: Duration = Duration::from_millis(500);
 
-/// See the top of this file.
+/// The latest report and the ownership of each continuous backup, in memory and on this node's
+/// disk.
 pub(super) struct KnownBackups {
     env: Env,
     disk: Arc<dyn Disk>,
     opened: Instant,
     known: Watched<Table>,
-    /// When the file was last written. It is locked while that is done.
+    /// When the file was last written. The lock is held during each write.
     saved: Mutex<Instant>,
 }
 
 impl KnownBackups {
-    /// Reads the files.
+    /// Reads the files `backups` and `ownership`. A missing or damaged file counts as empty.
     pub async fn open(env: &Env, disk: Arc<dyn Disk>) -> KnownBackups {
         let files = disk.clone();
         let read_both = move || Table {
@@ -111,7 +113,7 @@ impl KnownBackups {
         Ok(before)
     }
 
-    /// All that this node knows.
+    /// Returns the status and the ownership of each backup, and this node's committed version.
     pub fn details(&self, readiness: &Readiness) -> DetailedBackups {
         let now = self.now();
         let ownerships = self.ownerships(readiness);
@@ -127,8 +129,9 @@ impl KnownBackups {
         DetailedBackups { backups, ownerships, committed }
     }
 
-    /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated,
-    /// only this file shows a later writer that the backup's newest entry is of this cluster.
+    /// Saves the last progress of an agent that is idle or has stopped. Once the log is truncated,
+    /// only the file `backups` shows a later agent that the backup's newest entry is from this
+    /// cluster.
     pub async fn save_settled_progress(self: Arc<Self>) {
         let progress_of = |report: &BackupReport| (report.archived, report.restorable.is_some());
         let progress = |table: &Table| {
@@ -183,8 +186,8 @@ impl KnownBackups {
         }
     }
 
-    /// A writer may outlive the disks whose entries it has archived. So its progress counts only if
-    /// this log has them.
+    /// Records an agent's report. An agent may outlive the disks whose entries it has archived, so
+    /// its progress counts only if this log has those entries.
     async fn report(
         &self,
         checker: &PlaceChecker,
@@ -256,7 +259,8 @@ impl KnownBackups {
     }
 }
 
-/// A damaged file is ignored, since the other log nodes and the writers know the same.
+/// Reads one of the two files. A damaged file counts as empty, since the other log nodes and the
+/// agents report its content again.
 fn read<T: DeserializeOwned + Default>(file: &MarkerFile, disk: &dyn Disk) -> T {
     let found = file.read(disk).unwrap_or_else(|error| {
         tracing::warn!(

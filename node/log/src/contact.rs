@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// The checks between two regular reports. A change is reported at the next check, within 20 ms.
 const CHECKS_PER_REPORT: u32 = 5;
 
-/// The dependencies of the reports.
+/// The task that checks whether this node is in contact with the majority.
 pub(super) struct Contact {
     pub group: Group,
     pub readiness: Readiness,
@@ -29,7 +29,7 @@ pub(super) struct Contact {
 }
 
 impl Contact {
-    /// Makes the reports, for all callers together.
+    /// Publishes the reports on one channel, which serves all callers. Never returns.
     pub async fn run(self) {
         for check in (0..CHECKS_PER_REPORT).cycle() {
             let in_contact = self.is_in_contact();

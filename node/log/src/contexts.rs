@@ -42,7 +42,7 @@ use beam_wire::env::Task;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
-/// See the top of this file.
+/// All parts of a running log node. Each method clones the parts that one task or call needs.
 pub(super) struct Log {
     pub group: Group,
     pub network: Network,
@@ -69,7 +69,8 @@ pub(super) struct Log {
     pub leaving: Arc<Leaving>,
     pub clocks: Arc<Clocks>,
     pub disk: Arc<dyn Disk>,
-    /// Why the node must restart, once it must. Only the node itself waits for it.
+    /// The reason for a restart, once one is requested. The channel has a single waiter, the node,
+    /// so tokio's random order of waking does not matter.
     pub restart: watch::Sender<Option<String>>,
     /// The tasks that act while this node leads. They must end before Raft does, whose last state
     /// still names this node as the leader.

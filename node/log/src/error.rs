@@ -4,7 +4,8 @@ use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::Name;
 use beam_wire::message::log::BODY_BYTES_MAX;
 
-/// See the top of this file. [`CallError::retry`] says what the caller can do.
+/// Why a log node refuses or fails a call. After the conversion to [`CallError`],
+/// [`CallError::retry`] says what the caller can do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogCallError {
     #[error("the body has {bytes} bytes, the limit is {BODY_BYTES_MAX}: split the transaction")]
@@ -16,7 +17,8 @@ pub enum LogCallError {
         .leader.as_ref().map(|l| format!("; {l} is")).unwrap_or_default()
     )]
     NotLeader { me: Name, leader: Option<Name> },
-    /// `elsewhere`: this node does not lead, so another one may reach the quorum.
+    /// The append timed out without a quorum. `elsewhere` is set if this node does not lead, so
+    /// that another node may reach the quorum.
     #[error("append timed out: {quorum}; the entry may still commit")]
     NoQuorum { quorum: String, elsewhere: bool },
     #[error(
@@ -68,7 +70,7 @@ impl From<LogCallError> for CallError {
     }
 }
 
-/// openraft has ended, and this node ends too.
+/// The error of a call that finds openraft ended. This node then ends, too.
 pub(super) fn stopped(e: impl std::fmt::Display) -> LogCallError {
     LogCallError::Stopped { why: e.to_string() }
 }

@@ -23,9 +23,9 @@ const REASON_BEFORE: Duration = Duration::from_millis(100);
 
 /// A call that only the leader can answer.
 pub(super) trait ForLeader: Call<Item = ()> {
-    /// Whether it was forwarded already.
+    /// Whether another log node has forwarded this call already.
     fn is_forwarded(&self) -> bool;
-    /// The same call, marked so that it is not forwarded again.
+    /// Returns a copy of this call that is marked, so that it is not forwarded again.
     fn forward(&self) -> Self;
 }
 
@@ -162,7 +162,7 @@ impl Forwarder {
         self.network.peer(leader, Lane::Calls).await?.ask(&call.forward(), deadline).await
     }
 
-    /// Waits until `leader` is no longer the leader. False when openraft has ended.
+    /// Waits until `leader` is no longer the leader. Returns false if openraft has ended.
     async fn replaced(&self, leader: u64) -> bool {
         let mut changes = self.group.changes();
         while changes.current().current_leader == Some(leader) {

@@ -1,21 +1,21 @@
 //! The identity of the log, which all members learn without an operator, and without an entry that
 //! older nodes could not read.
 //!
-//! A member that does not know it takes the first of these that exists:
+//! A member that does not know the identity takes the first of these that exists:
 //!
 //! 1. the random number in the origin of the log's first entry with data, if the log was never
 //!    truncated;
 //! 2. the identity that another member knows;
-//! 3. a hash of the id of the entry that made the members what they are, if all members are at that
-//!    entry, and none has 1 or 2.
+//! 3. a hash of the id of the newest membership entry, if all members are at that entry, and none
+//!    has 1 or 2.
 //!
-//! A new member of a truncated log [gets the leader's](Identity::learn) with the snapshot, and
-//! saves it first. Otherwise it could be the only survivor before it has asked anybody, and would
-//! make up another.
+//! A new member of a truncated log [gets the leader's identity](Identity::learn) with the snapshot,
+//! and saves it before the snapshot. Otherwise the member could be the only survivor before it has
+//! asked another node, and would derive a different identity.
 //!
-//! A log comes to 3 if it was truncated before any member had saved the identity, as by an older
-//! release. A node decides and answers others under one lock, so two members that decide at the
-//! same time have the same members, and compute the same hash.
+//! Rule 3 applies to a log if it was truncated before any member had saved the identity, as by an
+//! older release. A node decides and answers others under one lock, so two members that decide at
+//! the same time have the same members, and compute the same hash.
 
 use super::readiness::Readiness;
 use crate::consensus::group::Group;
@@ -45,19 +45,19 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// The bytes that are read at a time in search of the first entry with data.
 const SEARCH_BYTES: usize = 64 << 10;
 
-/// The id of the entry that made the members what they are.
+/// The id of the newest membership entry: its leader and its index.
 pub(super) type MembersAt = Option<(LeaderId, LogIndex)>;
 
 /// A lineage that is not saved yet.
 enum Found {
-    /// From the log or from another member. A new member must keep it at once: as the only
-    /// survivor, it would make up another.
+    /// The lineage was read from the log or from another member. A new member must save it at once:
+    /// as the only survivor, it would derive a different one.
     Known(Lineage),
-    /// From the entry that made the members what they are.
+    /// The lineage was derived from the id of this membership entry.
     Derived(Lineage, MembersAt),
 }
 
-/// What this node knows of where its log comes from.
+/// This node's copy of the log's lineage, which includes the identity. The file `lineage` keeps it.
 pub(super) struct Identity {
     disk: Arc<dyn Disk>,
     known: Sender<Option<Lineage>>,
@@ -73,7 +73,8 @@ impl Identity {
         let files = disk.clone();
         let is_empty = store.is_pristine();
         let read = move || match is_empty {
-            // The file of a log that was rebuilt. This one may become another.
+            // A file beside an empty store is left from before a rebuild. The node may now join
+            // another log.
             true => lineage_file::remove(&*files).map(|()| None),
             false => lineage_file::read(&*files),
         };
@@ -89,7 +90,8 @@ impl Identity {
         self.known.subscribe()
     }
 
-    /// What other members decide by.
+    /// Returns the lineage and the newest membership entry, from which other members decide. Waits
+    /// while this node is deciding.
     pub async fn report(&self, group: &Group) -> (Option<Lineage>, MembersAt) {
         let _deciding = self.deciding.lock().await;
         (self.get(), members(group).0)
@@ -97,7 +99,7 @@ impl Identity {
 
     /// Makes the lineage of another member durable, unless this node has one.
     pub async fn learn(self: &Arc<Self>, group: &Group, lineage: Lineage) -> Result<(), CallError> {
-        // In a task: a caller that gives up must not release the lock while the file is being
+        // Save in a task: a caller that gives up must not release the lock while the file is being
         // written.
         let (done, saved) = oneshot::channel();
         let identity = self.clone();
@@ -116,8 +118,8 @@ impl Identity {
         })
     }
 
-    /// Makes the first lineage durable, and then known. One that was made up from members that have
-    /// changed since is dropped.
+    /// Saves a lineage and then publishes it, unless this node has one already. A derived lineage
+    /// is dropped if the members have changed since it was derived.
     async fn decide(&self, group: &Group, found: Found) -> Result<(), StoreError> {
         let _deciding = self.deciding.lock().await;
         let lineage = match found {
@@ -161,7 +163,7 @@ pub(super) async fn find(
     }
 }
 
-/// The newest members, without this node, by Raft id.
+/// Returns the id of the newest membership entry, and the Raft id and name of each other member.
 fn members(group: &Group) -> (MembersAt, Vec<(u64, Name)>) {
     let metrics = group.raft.server_metrics();
     let metrics = metrics.borrow_watched();
@@ -187,6 +189,8 @@ pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origi
     None
 }
 
+/// Asks the other members for their lineage. If none has one, and all have truncated logs with the
+/// membership entry `at`, derives a lineage from that entry.
 async fn ask_members(
     network: &Network,
     store: &LogStore,

@@ -146,40 +146,42 @@ impl LogRole {
         self.log.group.env.tasks().panics()
     }
 
-    /// Why this node has no log to append to yet; none if it has one.
+    /// Returns why the cluster is not initialized yet, or none once this node has a log to append
+    /// to.
     pub fn blocker(&self) -> Option<String> {
         self.log.readiness.bootstrap.blocker().map(|blocker| blocker.to_string())
     }
 
-    /// What this node knows of the log.
+    /// Returns this node's indexes, term, leader and members, without asking another node.
     pub fn info(&self) -> LogInfoReply {
         info::info(&self.log.group, &self.log.readiness.store)
     }
 
-    /// The same, with its disk, its timers and its problems.
+    /// Returns [`LogRole::info`] together with this node's disk space, timers and warnings.
     pub async fn status(&self) -> LogStatusReply {
         self.log.group.env.scope(self.log.status().get()).await
     }
 
-    /// Says in the status whether this node is about to stop, so that no other relies on it.
+    /// Sets whether the status warns that this node is about to stop, so that no other node counts
+    /// on it for a quorum.
     pub fn set_stopping(&self, is_stopping: bool) {
         self.log.leaving.to_stop.store(is_stopping, std::sync::atomic::Ordering::SeqCst);
     }
 
-    /// The free space on its disk, if the system reports it.
+    /// The free space on the log's disk, if the system reports it.
     pub fn room(&self) -> Option<Room> {
         let space = Some(self.log.readiness.store.space()).filter(|space| space.total_bytes > 0)?;
         Some(storage::free_space::room(space, self.log.group.options.store.reserve_bytes))
     }
 
-    /// How long its writes have taken to become durable.
+    /// How long the log's writes have taken to become durable.
     pub fn write_times(&self) -> Histogram {
         self.log.readiness.store.write_times()
     }
 
-    /// Waits until an error of its disk has taken the role out of service, and its tasks have
-    /// ended. Once the role is dropped, a new one may open the
-    /// log. Damaged files must be [rebuilt](recovery::damage) first.
+    /// Waits until a disk error has taken the role out of service, and the role's tasks have ended.
+    /// Once the role is dropped, a new one may open the log. Damaged files must be
+    /// [rebuilt](recovery::damage) first.
     pub async fn failed(&self) -> OutOfService {
         let failed = self.log.outage.until_failed().await;
         self.log.group.env.tasks().join().await;
@@ -192,7 +194,7 @@ impl LogRole {
         let why = requested.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         match why {
             Some(why) => why,
-            // The sender is in `self`, and does not end before this does.
+            // Not reached: `self` owns the sender, so the channel stays open.
             None => std::future::pending().await,
         }
     }
@@ -201,7 +203,8 @@ impl LogRole {
     pub async fn stop(&self) {
         self.log.leader_tasks.lock().expect("no holder panics").clear();
 
-        // Nothing runs any more, or it would not end. The next start recovers as after a crash.
+        // After a disk failure no task runs any more, and on a hung disk the shutdown would never
+        // end. The next start recovers as after a crash.
         if self.log.outage.is_active() {
             return;
         }

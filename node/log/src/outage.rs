@@ -4,8 +4,8 @@
 //! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is
 //!   unknown until the log is opened again. The node does that by itself, and
 //!   [rebuilds](crate::recovery::damage) damaged files first.
-//! - A disk that **hangs** stops openraft as soon as that has to save a vote. The role returns when
-//!   the write ends ([`hung_disk`](super::consensus::hung_disk)).
+//! - A disk that **hangs** stops openraft as soon as openraft has to save a vote. The role returns
+//!   when the write ends ([`hung_disk`](super::consensus::hung_disk)).
 //!
 //! Meanwhile the role refuses calls, so that its clients use other log nodes, and its status says
 //! why.
@@ -50,7 +50,7 @@ impl Outage {
         self.cause.borrow_watched().is_some()
     }
 
-    /// What the operator must know, if the disk has failed.
+    /// Returns the warning for the status if the disk has failed, or is damaged.
     pub fn failure(&self) -> Option<Complaint> {
         match &*self.cause.borrow_watched() {
             Some(Cause::Failed(outage)) => Some(outage.refusal.clone().into()),
@@ -104,8 +104,8 @@ impl Outage {
     }
 }
 
-/// Waits until a task of the role that owns state has ended. If the disk is the cause, it takes the
-/// role out of service; otherwise it fails, and the node stops.
+/// Waits until a task of the role that owns state has ended. If the disk is the cause, takes the
+/// role out of service, and never returns. Otherwise returns an error, which stops the node.
 pub(super) async fn supervise(
     role: Env,
     store: LogStore,

@@ -1,11 +1,11 @@
-//! Whether the log has the very entry that a reader has.
+//! Checks a reader's [`Place`]: whether this log has the same entry that the reader has read last.
 //!
 //! A leader appends one entry at each index, and Raft ids are random. So an entry with the reader's
 //! leader at the reader's index proves everything before it. Where there is no such proof, because
 //! the entry was truncated or the reader does not know its leader, the log's identity and the
 //! starts of its epochs decide. A view that an older release has written knows no identity either.
-//! But command formats only rise, so it cannot have read a log that began with a newer format than
-//! its own.
+//! But command formats only rise, so such a view cannot have read a log that began with a newer
+//! format than its own.
 
 use super::identity::{Identity, first_data};
 use super::readiness::Readiness;
@@ -31,11 +31,11 @@ const TAIL_WITHIN: Duration = Duration::from_secs(2);
 /// they take longer than this.
 const ARRIVES_WITHIN: Duration = Duration::from_millis(100);
 
-/// How far back a place's last entry with data is looked for. Entries without data are those of
-/// elections and of changes of members.
+/// The most entries that are searched backwards from a place for its last entry with data. Entries
+/// without data come from elections and from changes of members.
 const SKIPPED_MAX: u64 = 64;
 
-/// The dependencies of a proof.
+/// Checks the places of readers against this node's log.
 pub(super) struct PlaceChecker {
     pub group: Group,
     pub readiness: Readiness,
@@ -44,7 +44,7 @@ pub(super) struct PlaceChecker {
     pub tail: Tail,
 }
 
-/// What a log node has, as far as it concerns one place.
+/// The state of this node's log that decides the standing of one place.
 #[derive(Clone, Debug)]
 struct LocalLog {
     log: Option<LogIdentity>,
@@ -52,10 +52,9 @@ struct LocalLog {
     epochs: Vec<EpochStart>,
     first: LogIndex,
     committed: Option<LogIndex>,
-    /// The leader of its entry at the place's index, if it has one.
+    /// The leader of this log's entry at the place's index, if the log has that entry.
     leader: Option<LeaderId>,
-    /// The log node has an entry where the reader has its last one with data, and that entry is
-    /// another.
+    /// Whether this log has a different entry at the index of the reader's last entry with data.
     has_other_proposal: bool,
     /// The command format that the log began with, if the proof needs it and the log still has its
     /// first entry.
@@ -101,7 +100,8 @@ impl PlaceChecker {
         }
     }
 
-    /// Checks a place, and returns it with all that the log knows of its entry.
+    /// Checks a place, and fills in what the log knows: its identity, the entry's leader, and the
+    /// last entry with data.
     pub async fn complete(&self, mut place: Place) -> Result<Place, CallError> {
         self.check(place).await?;
         place.log = self.identity.get().map(|lineage| lineage.log).or(place.log);
@@ -147,8 +147,9 @@ impl PlaceChecker {
         })
     }
 
-    /// The end of the log, once a quorum confirms that it is before an index. A reader's entry was
-    /// committed before it asked, so an intact log never ends before it.
+    /// Returns the end of the log once a quorum confirms that the log ends before `index`, and
+    /// never returns otherwise. A reader's entry was committed before the reader asked, so an
+    /// intact log reaches that entry.
     async fn end_before(&self, index: LogIndex) -> Version {
         loop {
             self.group.env.sleep(ARRIVES_WITHIN).await;
@@ -173,8 +174,8 @@ impl PlaceChecker {
     async fn local_log(&self, place: &Place) -> Result<LocalLog, CallError> {
         let epoch = self.readiness.epoch()?;
         let epochs = self.readiness.epochs()?;
-        // Read first: an entry that is found afterwards, and is not beyond this, is the committed
-        // one.
+        // Read the commit index first: an entry that is read afterwards, at or below that index, is
+        // the committed one.
         let committed = self.commits.newest().map(LogIndex);
         let index = place.version.index;
         let entry = if place.leader.is_some() { self.entry(index).await? } else { None };

@@ -23,7 +23,7 @@ const FRAME_BYTES_MAX: usize = 64 << 10;
 const FRAME_ENTRIES_MAX: u64 = 4096;
 
 /// How long a reader that is ahead of this node gets nothing, while a quorum is asked whether it is
-/// ahead of the log. Without a quorum it then gets the entries up to its place: a view needs those
+/// ahead of the log. Without a quorum it then gets the entries up to its place: a view needs them
 /// to answer for the version that it has.
 const PROOF_WITHIN: Duration = Duration::from_secs(1);
 
@@ -47,7 +47,7 @@ pub(super) async fn follow(
     let mut newest = commits.watch();
     let mut lineage = identity.watch();
     let mut next = read.from;
-    // The identity in the last frame, once there was one.
+    // The log's identity as sent in the last frame; none before the first frame.
     let mut sent = None;
     loop {
         let committed = newest.borrow_and_update().map(LogIndex);

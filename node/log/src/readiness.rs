@@ -11,7 +11,7 @@ use beam_wire::ids::{Epoch, LogIndex, Version};
 use beam_wire::message::log::{EpochStart, shared_up_to};
 use std::sync::Arc;
 
-/// See the top of this file. Cheap to clone.
+/// Checks whether this node may answer for the log, and in which epoch. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Readiness {
     pub store: LogStore,
@@ -21,7 +21,8 @@ pub(super) struct Readiness {
 }
 
 impl Readiness {
-    /// The epoch of the log.
+    /// Returns the epoch of the log. Fails if the cluster is not initialized, or this node is
+    /// superseded.
     pub fn epoch(&self) -> Result<Epoch, CallError> {
         self.superseded.check()?;
         self.store.epoch().ok_or_else(|| {
@@ -44,7 +45,7 @@ impl Readiness {
         Ok(epochs)
     }
 
-    /// An index of this log, in its epoch.
+    /// Returns the version of an index in the current epoch.
     pub fn version(&self, index: u64) -> Result<Version, CallError> {
         Ok(Version { epoch: self.epoch()?, index: LogIndex(index) })
     }
@@ -66,8 +67,8 @@ impl Readiness {
         }
     }
 
-    /// Refuses a reader without a place that has read entries of an earlier epoch which this one
-    /// may not have kept.
+    /// Checks a reader that sends no place. The reader is refused if it has read entries of an
+    /// earlier epoch that the current epoch may not have kept.
     pub fn check_reader(&self, asked: Option<Epoch>, from: LogIndex) -> Result<(), CallError> {
         let (Some(asked), Some(mine)) = (asked, self.store.epoch()) else {
             return self.check_epoch(asked);

@@ -17,12 +17,12 @@ const FILE: MarkerFile =
 /// than the majority.
 const EXCHANGE_EVERY: Duration = Duration::from_secs(15);
 
-/// See the top of this file.
+/// The record of automatic repairs, merged from callers and from the other log nodes.
 pub(crate) struct KnownRepairs {
     env: Env,
     disk: Arc<dyn Disk>,
     known: Watched<Repairs>,
-    /// What the file has. It is locked while that is written.
+    /// The content of the file. The lock is held during each write.
     saved: Mutex<Repairs>,
 }
 
@@ -61,11 +61,11 @@ impl KnownRepairs {
         Ok(self.known.read(Repairs::clone))
     }
 
-    /// Returns when the news are durable.
+    /// Merges `news` into the record, and returns once the result is durable.
     async fn learn(self: &Arc<Self>, news: Repairs) -> Result<(), CallError> {
         self.known.update(|known| known.merge(news));
 
-        // In a task: a caller that gives up must not release the lock while the file is being
+        // Save in a task: a caller that gives up must not release the lock while the file is being
         // written.
         let (done, saved) = oneshot::channel();
         let this = self.clone();
@@ -94,7 +94,7 @@ impl KnownRepairs {
         Ok(())
     }
 
-    /// Learns what the others know. Never returns.
+    /// Merges the records of all log nodes into this one, every [`EXCHANGE_EVERY`]. Never returns.
     pub async fn follow_others(self: Arc<Self>, log: RemoteLog) {
         loop {
             for node in log.nodes() {

@@ -24,7 +24,7 @@ use std::time::Duration;
 /// The runtime that openraft is given.
 #[derive(Debug)]
 pub struct Runtime {
-    /// Only [`AsyncRuntime::block_on`] uses it: openraft's test suites.
+    /// The runtime for [`AsyncRuntime::block_on`], which only test suites call.
     tokio: tokio::runtime::Runtime,
 }
 
@@ -270,7 +270,8 @@ impl<T: OptionalSend + OptionalSync> watch::WatchReceiver<Watch, T> for Receiver
     }
 
     fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
-        // The version first: a change in between is then seen twice rather than never.
+        // Read the version before the value: a change in between is then seen twice rather than
+        // never.
         self.seen = self.shared.state().version;
         self.shared.read()
     }

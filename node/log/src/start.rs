@@ -60,8 +60,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Version 0.1.0 has not recorded its promises. They lasted half its election timeout, which this
-/// covers up to 4 s.
+/// The least time that a start with local reads waits if the file `promise` is missing. Version
+/// 0.1.0 wrote no such file. Its promises lasted half its election timeout, so this covers timeouts
+/// up to 4 s.
 const UNRECORDED_PROMISES: Duration = Duration::from_secs(2);
 
 /// Why a log node does not start.
@@ -88,8 +89,8 @@ impl From<StoreError> for LogError {
 }
 
 impl LogError {
-    /// What the node answers in place of its log role, if the disk is the cause and the node may
-    /// run without the role. Damaged files count only with `despite_damage`.
+    /// Returns the outage that the node reports instead of running its log role, if the disk is the
+    /// cause and the node may run without the role. Damaged files count only with `despite_damage`.
     pub fn outage(&self, despite_damage: bool) -> Option<OutOfService> {
         let damage = match self {
             Self::Store(error) if error.is_damage() || error.is_disk_failure() => {
@@ -252,7 +253,7 @@ fn start_tasks(
     let store = || store.clone();
 
     let tasks = log.group.env.tasks();
-    // The role ends with any of these: see `outage`.
+    // If one of these tasks ends, the role ends: see `outage::supervise`.
     tasks.own("log.raft", group().supervise()).detach();
     tasks.own("log.bootstrap", log.bootstrapper().run(first_entry, truncated.clone())).detach();
     tasks.own("log.append", append::run(log.appends(Class::Small))).detach();

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// What a status is made from.
+/// The parts of a log node that its status is collected from.
 #[derive(Clone)]
 pub(crate) struct Status {
     pub group: Group,
@@ -33,8 +33,8 @@ pub(crate) struct Status {
     pub leaving: Arc<Leaving>,
 }
 
-/// Why a node is about to leave. It says so before it asks whether the others can do without it, so
-/// of two nodes that leave at once, at least one sees the other.
+/// Why a node is about to leave. The node shows this in its status before it asks whether the
+/// others can do without it, so of two nodes that leave at once, at least one sees the other.
 #[derive(Default)]
 pub(crate) struct Leaving {
     pub to_stop: AtomicBool,

@@ -1,10 +1,10 @@
 //! The newest index of the log: as this node knows it, or including everything that was
 //! acknowledged before the call.
 //!
-//! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader.
-//! If they don't agree, as during an election, the leader itself is asked to confirm that it leads.
-//! With [local reads](crate::local_reads), a caller that
-//! trusts the clocks mostly needs neither.
+//! For the second, linearizable kind, this node asks all voters at once ([`read_index`]), which
+//! takes one round trip to the leader. If they don't agree, as during an election, the leader
+//! itself is asked to confirm that it leads. With [local reads](crate::local_reads), a caller that
+//! trusts the clocks mostly needs neither step.
 
 use super::error::stopped;
 use super::forward::Forwarder;
@@ -35,11 +35,12 @@ const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Proof {
     Quorum,
-    /// A quorum, or the statements of the leader.
+    /// A quorum, or the leader's statements for [local reads](crate::local_reads), which rely on
+    /// clocks.
     Clocks,
 }
 
-/// The dependencies of this call.
+/// Answers calls for the newest index of the log.
 pub(super) struct Tail {
     pub forwarder: Forwarder,
     pub leadership: Arc<Leadership>,
@@ -58,8 +59,8 @@ impl Tail {
         if !call.linearizable {
             return readiness.version(self.commits.newest().unwrap_or(0));
         }
-        // Both attempts together take no longer than one, and the second leaves time to say why it
-        // fails.
+        // Asking the voters and then the leader shares one deadline. The voters get half of the
+        // time at most, so that the second attempt has time to say why it fails.
         let began = group.env.now();
         let latest = began + group.options.append_timeout;
         let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
@@ -97,8 +98,8 @@ impl Tail {
         Box::pin(self.forwarder.at_leader(call, deadline, commit)).await
     }
 
-    /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones
-    /// may wait for a leader that is lost.
+    /// Returns the first result of [`Tail::newest`], which is started again whenever the leader
+    /// changes. The earlier attempts may wait for a leader that is lost.
     async fn newest_of_any_leader(&self, proof: Proof) -> Option<u64> {
         let mut changes = self.forwarder.group.changes();
         let mut attempts = FuturesUnordered::new();
@@ -131,8 +132,8 @@ impl Tail {
         }
     }
 
-    /// The index of a local read, once it is released: a later read elsewhere might otherwise get
-    /// an older one.
+    /// Waits until the index of a local read is released, and returns it. Without the wait, a later
+    /// read on another node might get an older index.
     async fn released(&self, index: u64) -> Option<u64> {
         probe::reached(Branch::ReadLocally);
         if !is_planted(Bug::ReadBeforeRelease) && !self.commits.reach(index).await {
@@ -142,7 +143,8 @@ impl Tail {
         Some(index)
     }
 
-    /// The newest index, judged from where the voters stand. None if they don't agree.
+    /// The newest index, according to the votes and last entries that the voters report. None if
+    /// they don't agree.
     async fn agreed(&self) -> Option<u64> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         readiness.epoch().ok()?;

@@ -26,9 +26,11 @@ use tokio::time::Instant;
 const SKEW_MAX: Duration = Duration::from_secs(5);
 /// How often the clocks of the voters are read.
 const READ_EVERY: Duration = Duration::from_secs(10);
-/// The same while that of a voter is unknown. It is also the time for an answer.
+/// How often the clocks are read while a voter's clock is unknown. This is also the time limit of a
+/// reading.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
-/// An existing connection is available at once.
+/// How long a reading waits for a connection. An existing connection is available at once, so only
+/// connected voters are asked.
 const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
 
 /// What the clocks of the other voters showed, and when. The monotonic clock of this node carries
@@ -73,16 +75,16 @@ impl Clocks {
     }
 }
 
-/// Waits until the [steady clock](Env::steady_time) has reached a time. Timers follow a clock that
-/// may run faster.
+/// Waits until the [steady clock](Env::steady_time) has reached a time. One sleep is not enough,
+/// because timers follow a clock that may run faster.
 pub(crate) async fn outlast(env: &Env, until: Duration) {
     while let Some(left) = until.checked_sub(env.steady_time()).filter(|left| !left.is_zero()) {
         env.sleep(left).await;
     }
 }
 
-/// Whether a clock was set back between two times. Smaller steps are those between two leaders on
-/// either side of the median.
+/// Whether a clock was set back between two times. A step back of up to twice `SKEW_MAX` does not
+/// count: the clocks of two leaders on either side of the median may differ by that much.
 pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
     later.after(SKEW_MAX * 2) < earlier
 }
@@ -102,7 +104,7 @@ fn trusted_time(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ClockSkew {
     own: Timestamp,
-    /// The median of the clocks that it is far from.
+    /// The median of the clocks that are far from this node's.
     theirs: Timestamp,
 }
 

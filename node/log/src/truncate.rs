@@ -41,7 +41,8 @@ pub(super) async fn truncate(
     forwarder.at_leader(call, deadline, || commit(forwarder, leadership, call.before)).await
 }
 
-/// As leader: commits the truncation, unless a member still needs the entries.
+/// Commits the truncation on the leader, unless a member still needs the entries. Returns none if
+/// this node does not lead, or the cluster is not initialized yet.
 async fn commit(
     forwarder: &Forwarder,
     leadership: &Leadership,
@@ -70,7 +71,7 @@ async fn commit(
     if waits && let Some(catching_up) = blocking_member(before, &members) {
         return Err(CallError::later(Code::Ahead, 500, catching_up.to_string()));
     }
-    // A member takes the entries that a snapshot replaces for released.
+    // A member treats all entries that a snapshot replaces as released, so wait for their release.
     group.hold.release_of(before.0).await;
     match group.raft.client_write(LogCommand::Discard { before: before.0 }).await {
         Ok(written) => {
@@ -85,8 +86,8 @@ async fn commit(
     }
 }
 
-/// The newest entry that a voter shared with this leader when it elected it. A voter with a full
-/// disk answers nothing since.
+/// The voter's last entry when it elected this leader, if the leader has that entry, too. A voter
+/// with a full disk may have acknowledged nothing since the election.
 async fn matched_at_election(network: &Network, store: &LogStore, id: u64) -> Option<LogIndex> {
     let end = network.log_ended(id, &store.vote()?)??;
     let shared = store.log_id(end.index) == Some(end);
@@ -97,7 +98,7 @@ async fn matched_at_election(network: &Network, store: &LogStore, id: u64) -> Op
 struct Member {
     id: u64,
     node: Name,
-    /// The newest entry that it is known to hold.
+    /// The newest entry that the member is known to hold.
     matched: Option<LogIndex>,
     silent_for: Duration,
 }
@@ -106,7 +107,7 @@ struct Member {
 #[derive(Debug, PartialEq, Eq)]
 struct CatchingUp {
     node: Name,
-    /// The first entry that it lacks.
+    /// The first entry that the member lacks.
     next: LogIndex,
     /// The truncation point that was asked for.
     before: LogIndex,
@@ -151,9 +152,11 @@ fn members(group: &Group, leadership: &Leadership) -> Vec<Member> {
     members.collect()
 }
 
-/// A snapshot of the log is a few hundred bytes in memory.
+/// How long to wait for a snapshot before asking for another. A snapshot of the log is a few
+/// hundred bytes in memory.
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(1);
-/// How often a node with a full disk looks for room.
+/// How often a node with a full disk asks the other voters where their logs begin, and how long it
+/// waits for them.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Entries that are not being sent to a member are purged within this time.
 const PURGED_WITHIN: Duration = Duration::from_secs(1);

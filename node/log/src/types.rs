@@ -32,7 +32,7 @@ pub type Membership = openraft::Membership<u64, LogNode>;
 pub type SnapshotMeta = alias::SnapshotMetaOf<LogTypes>;
 pub type Snapshot = alias::SnapshotOf<LogTypes, SnapshotData>;
 pub type IoFlushed = openraft::storage::IOFlushed<LogTypes>;
-/// Wakes its waiters in the order in which they came.
+/// The receiver of a watch channel that wakes its waiters in the order in which they came.
 pub type Watch<T> = alias::WatchReceiverOf<LogTypes, T>;
 pub type WatchSender<T> = alias::WatchSenderOf<LogTypes, T>;
 
@@ -43,7 +43,7 @@ pub enum LogCommand {
     Data { origin: Origin, body: Bytes },
     /// Truncates the log: every log node drops the entries below `before`, in whole segments.
     Discard { before: u64 },
-    /// From now on these datacenters are drained, and only these: the leader stays out of them.
+    /// Replaces the set of drained datacenters: the leader stays out of them.
     Drain { datacenters: BTreeSet<Name> },
     /// Begins a new epoch, which has the same entries as the epoch before up to `kept`. The body is
     /// for readers: it informs the views.
@@ -79,7 +79,7 @@ impl fmt::Display for LogCommand {
     }
 }
 
-/// What Raft's membership holds of a log node, beside its id.
+/// What Raft's membership holds of a log node, in addition to its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogNode {
     pub node: Name,
@@ -92,7 +92,7 @@ impl fmt::Display for LogNode {
     }
 }
 
-/// The state that the log's own commands have produced, beside its entries.
+/// The state that the commands `Drain` and `Begin` have produced.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Course {
     /// The datacenters that the leader stays out of.
@@ -101,14 +101,14 @@ pub struct Course {
     pub epochs: Vec<EpochStart>,
 }
 
-/// All that a Raft snapshot carries beside its metadata (the truncation point and the membership
-/// there): entries are never copied by snapshot.
+/// All that a Raft snapshot carries in addition to its metadata (the truncation point and the
+/// membership there): entries are never copied by snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotData {
     /// The epoch; none before the cluster is initialised.
     pub epoch: Option<Epoch>,
-    /// As of the sender, which may be ahead of the snapshot: applying entries again changes
-    /// nothing.
+    /// The sender's current state, which may be newer than the snapshot. That does no harm, because
+    /// applying those entries again changes nothing.
     pub course: Course,
 }
 
@@ -125,7 +125,8 @@ pub fn time_of(entry: &Entry) -> Option<Timestamp> {
     }
 }
 
-/// Whether the fence of an entry is marked.
+/// Whether an entry is *marked*: its [`Fence`] says that the transaction may change the SHACL
+/// shapes.
 pub fn is_marked(entry: &Entry) -> bool {
     matches!(
         &entry.payload,

@@ -1,8 +1,9 @@
 //! The backlog of a leader: the entries that it has proposed, and that no majority has yet.
 //!
 //! Entries commit in order, so each one waits for the whole backlog. A [`Window`] therefore limits
-//! it to what the links carry in a moment. Bulk entries beyond it wait outside of the log, where
-//! small entries pass them, and where they are dropped if their caller leaves.
+//! the backlog to what the links carry within the target time of a commit. Bulk entries beyond the
+//! window wait outside of the log, where small entries pass them, and where they are dropped if
+//! their caller leaves.
 //!
 //! A caller whose append takes long sends it again, perhaps through another node. The leader
 //! remembers its recent bulk entries by a hash, and answers such a retry with the index of the
@@ -20,40 +21,44 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The first window is less than the largest entry, so that on a slow link only one of these is
-/// ever in front of a small one.
+/// The first window is less than the largest entry, so that on a slow link at most one large entry
+/// is ever in front of a small one.
 const FIRST_WINDOW_BYTES: usize = 256 << 10;
-/// Small entries may exceed the window by this factor, and by two of the largest entries. Only a
-/// flood of them has to wait.
+/// Small entries wait only if the backlog exceeds the window times this factor, plus
+/// [`SMALL_EXTRA_BYTES`], which is two of the largest entries. Only a flood of small entries gets
+/// there.
 const SMALL_FACTOR: usize = 4;
 const SMALL_EXTRA_BYTES: usize = 2 << 20;
-/// With a larger window, the links are fast, and have room for a follower to catch up.
+/// The largest window at which links count as thin. Faster links have room for a follower to catch
+/// up, so bulk entries do not pause for it.
 const THIN_WINDOW_BYTES: usize = 2 << 20;
-/// A copy is remembered for several time limits of a client's call.
+/// How long a committed bulk entry is remembered: several time limits of a client's call.
 const REMEMBERED_FOR: Duration = Duration::from_secs(120);
-/// The most copies that are remembered, in 1 MB. If more commit in that time, the links are fast,
-/// and a second copy costs little.
+/// The most bulk entries that are remembered, which takes 1 MB. If more commit within
+/// [`REMEMBERED_FOR`], the links are fast, and a second copy costs little.
 const COPIES_MAX: usize = 8192;
 
-/// What two copies of a bulk entry have in common.
+/// The hash by which the leader recognizes a retry of a bulk entry. [`dedup_key`] computes it.
 pub(super) type DedupKey = [u8; 32];
 
-/// The first copy of a bulk entry.
+/// The state of the first copy of a bulk entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FirstCopy {
     Proposed,
     Committed(LogIndex),
 }
 
-/// A copy stands for a later one only while both of these stay the same. After a marked entry,
-/// views may judge the later one differently.
+/// The period in which retries are deduplicated. A first copy answers a retry only while the vote
+/// and the [newest mark](crate::storage::store::LogStore::newest_mark) stay the same. After a
+/// marked entry, views may give the retry another verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Generation {
     pub vote: Option<Vote>,
     pub newest_mark: u64,
 }
 
-/// See the top of this file.
+/// Counts the bytes that the leader has proposed and not yet committed, decides how many more it
+/// may propose, and remembers its recent bulk entries.
 pub(crate) struct Backlog {
     env: Env,
     began: Instant,
@@ -64,7 +69,7 @@ struct State {
     generation: Generation,
     window: Window,
     bytes: usize,
-    /// How many of its batches have bulk entries.
+    /// How many batches in the backlog have bulk entries.
     bulk_batches: usize,
     stragglers: Stragglers,
     copies: BTreeMap<DedupKey, FirstCopy>,
@@ -77,8 +82,9 @@ pub(super) struct ProposedBatch {
     vote: Option<Vote>,
     class: Class,
     bytes: usize,
-    /// The backlog up to and including it. None for small entries behind a bulk entry: most of that
-    /// may have passed the link already, so their time would show a faster one.
+    /// The size of the backlog up to and including this batch. None for small entries behind a bulk
+    /// entry: most of the bulk entry may have been sent already, so their commit time would
+    /// overstate the speed of the link.
     ahead_bytes: Option<usize>,
     at: Instant,
 }
@@ -106,13 +112,13 @@ impl Backlog {
         self.state.version()
     }
 
-    /// Waits until it may have more room than at a version.
+    /// Waits until the backlog has changed since `version`, and so may have more room.
     pub(super) async fn changed_since(&self, version: u64) {
         self.state.changed_since(version).await;
     }
 
-    /// The bytes of a class that may be proposed now. With any room at all, one entry of any size
-    /// may.
+    /// The bytes of a class that may be proposed now. If the result is not zero, one entry of any
+    /// size may be proposed.
     pub(super) fn room(&self, class: Class, generation: Generation) -> usize {
         if self.state.read(|state| state.generation != generation) {
             self.state.update(|state| state.begin(generation));
@@ -130,8 +136,8 @@ impl Backlog {
         })
     }
 
-    /// Whether bulk entries [pause](super::stragglers) for one of the followers, which have the
-    /// entries up to these indexes.
+    /// Whether bulk entries [pause](super::stragglers) now, so that a follower can catch up.
+    /// `matched` has the newest index of each follower.
     pub(super) fn pauses_for_straggler(&self, matched: &[u64], usual_lag: Duration) -> bool {
         let now = self.env.now() - self.began;
         self.state.update_silently(|state| {
@@ -157,8 +163,8 @@ impl Backlog {
         })
     }
 
-    /// Removes a batch. If it was committed, `horizon` is the time that this should have taken at
-    /// most.
+    /// Removes a batch once openraft has answered it. For a committed batch, `horizon` is the
+    /// target time of its commit, and the window is resized by how the real time compares with it.
     pub(super) fn remove(&self, batch: ProposedBatch, horizon: Option<Duration>) {
         let now = self.env.now();
         self.state.update(|state| {
@@ -173,8 +179,8 @@ impl Backlog {
         });
     }
 
-    /// The first copy of an entry. If there is none, the caller must propose the entry, and then
-    /// call [`Backlog::settle`].
+    /// Returns the state of the entry's first copy. If there is none, this entry becomes the first
+    /// copy: the caller must propose it, and then call [`Backlog::settle`].
     pub(super) fn claim(&self, key: DedupKey) -> Option<FirstCopy> {
         self.state.update_silently(|state| {
             state.forget_old_copies(self.env.now());
@@ -184,7 +190,8 @@ impl Backlog {
         })
     }
 
-    /// The first copy of an entry is committed at an index, or was refused.
+    /// Records that the first copy of an entry was committed at `index`, or refused if that is
+    /// none.
     pub(super) fn settle(&self, key: DedupKey, index: Option<LogIndex>) {
         self.state.update(|state| {
             if let Some(index) = index {
@@ -231,8 +238,9 @@ impl State {
     }
 }
 
-/// Two api nodes put different fences on the same transaction. All fences from the newest mark on
-/// have the same effect.
+/// Hashes a body so that its retries get the same key. Two api nodes may put different fences on
+/// the same transaction. All fences from the newest mark on have the same effect, so they hash
+/// alike.
 pub(super) fn dedup_key(body: &[u8], generation: Generation) -> DedupKey {
     let (stamp, command) =
         Stamp::split(body).map_or((None, body), |(stamp, command)| (Some(stamp), command));

@@ -17,8 +17,9 @@ const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64 * 1024;
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 
 impl Appends {
-    /// Forwards proposals until another node leads or the stream breaks. Undecided ones then return
-    /// to the queue. False when openraft has ended; its metrics then still name the last leader.
+    /// Forwards proposals until another node leads or the stream breaks. Unanswered proposals then
+    /// return to the queue. Returns false if openraft has ended, whose metrics then still name the
+    /// last leader.
     pub(super) async fn forward(&self, leader: u64, node: &Name) -> Result<bool, CallError> {
         let mut replaced = pin!(self.replaced(leader));
         let open = LogAppend { epoch: Some(self.readiness.epoch()?), forwarded: true };
@@ -42,7 +43,7 @@ impl Appends {
         ended
     }
 
-    /// Waits until proposals no longer go to this leader. False when openraft has ended.
+    /// Waits until proposals no longer go to this leader. Returns false if openraft has ended.
     async fn replaced(&self, leader: u64) -> bool {
         let mut changes = self.transfers.changes();
         loop {
@@ -94,8 +95,8 @@ impl Appends {
     }
 }
 
-/// Passes on the answers that the old leader still gives, until another leads. The rest returns to
-/// the queue.
+/// Passes on the answers that the old leader still gives, until another node leads. Unanswered
+/// proposals then return to the queue.
 async fn settle(appends: Appends, leader: u64, mut pipeline: Pipeline<Queued>) {
     let mut changes = appends.group.changes();
     let replaced = async {

@@ -19,7 +19,7 @@ use std::time::Duration;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 /// How long bulk entries may delay a small one, beyond the time of one entry on the link.
 const QUEUE_TARGET: Duration = Duration::from_millis(100);
-/// How long proposals wait for room before the node looks whether it still leads.
+/// How long proposals wait for room before the node checks whether it still leads.
 const CHECK_LEADER_EVERY: Duration = Duration::from_millis(20);
 
 impl Appends {
@@ -112,8 +112,9 @@ impl Appends {
         queued.answer(Ok(index));
     }
 
-    /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy
-    /// is in the log gets that index.
+    /// Returns the proposal if it must be appended, with its key if it is a bulk entry. Returns
+    /// none for a retry of a bulk entry: the retry gets the index of a committed first copy, or
+    /// returns to the queue once the first copy is decided.
     fn deduplicate(
         &self,
         queued: Queued,
@@ -145,9 +146,11 @@ impl Appends {
         None
     }
 
-    /// How long a commit may take before the backlog shrinks. A heartbeat covers a round trip, and
-    /// an entry may wait for two writes. The heartbeat in force grows with queues, which the
-    /// backlog would then keep full.
+    /// The target time of a commit: slower commits shrink the window. It is one heartbeat interval,
+    /// which covers a round trip, plus two disk writes and [`QUEUE_TARGET`].
+    ///
+    /// The interval is the one that idle links would give. The current interval grows with the
+    /// queues on the links, and a window that followed it would keep those queues full.
     fn horizon(&self) -> Duration {
         let group = &self.group;
         let heartbeat =

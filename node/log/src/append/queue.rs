@@ -12,10 +12,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// The memory that a proposal takes beside its body.
+/// The memory that a proposal takes in addition to its body.
 const PROPOSAL_BYTES: usize = 128;
 
-/// See the top of this file.
+/// The unanswered proposals of this node, in one queue for each class. The queue also gives each
+/// proposal of a client its unique origin.
 pub(crate) struct Queue {
     boot: u64,
     sequence: AtomicU64,
@@ -38,7 +39,7 @@ struct State {
     queued: VecDeque<Queued>,
     /// The leader to which a stream of forwarded proposals is open.
     connected_to: Option<Name>,
-    /// openraft has refused proposals: none are proposed before this time.
+    /// After openraft has refused proposals, nothing is proposed before this time.
     pause_until: Option<Instant>,
 }
 
@@ -52,11 +53,12 @@ pub(super) struct Queued {
 
 type Answer = Result<LogIndex, LogCallError>;
 
-/// The callers that wait for an answer, by a number: the sequence of their origin, if this node has
-/// given it.
+/// The callers that wait for an answer, by the sequence number of their proposal on this node.
+/// Unless the proposal was forwarded here, its origin has the same number.
 #[derive(Default)]
 struct Waiting {
     callers: Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>,
+    /// The newest mark that a leader has reported in its answers to forwarded proposals.
     newest_leader_mark: AtomicU64,
 }
 
@@ -65,7 +67,7 @@ impl Waiting {
         self.callers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The caller may be gone, or have its answer already.
+    /// Sends an answer. Does nothing if the caller is gone, or has its answer already.
     fn answer(&self, number: u64, answer: Answer) {
         let caller = self.callers().remove(&number);
         if let Some(caller) = caller {
@@ -74,7 +76,7 @@ impl Waiting {
     }
 }
 
-/// One of those that are [`Waiting`].
+/// A caller's registration in [`Waiting`], which is removed when this is dropped.
 struct Caller {
     waiting: Arc<Waiting>,
     number: u64,
@@ -190,8 +192,8 @@ impl Queue {
         !self.waiting.callers().is_empty()
     }
 
-    /// An entry of this origin is chosen. If this node has accepted it from a client, that client
-    /// has its answer.
+    /// Notes that an entry with this origin is committed at `at`. If this node accepted the
+    /// proposal from a client, answers that client without waiting for the leader.
     pub(crate) fn chosen(&self, me: &Name, origin: &Origin, at: LogIndex) {
         let is_own = origin.boot == self.boot && origin.node == *me;
         if is_own && origin.sequence >= self.seen_from.load(Ordering::Relaxed) {
@@ -199,8 +201,9 @@ impl Queue {
         }
     }
 
-    /// Entries were chosen whose origins this node has not seen. A later entry may be the second
-    /// copy of any proposal so far, so the leader answers these: it names the first.
+    /// Notes that entries were committed whose origins this node has not seen. Any later entry may
+    /// be the second copy of a proposal that waits now. So these proposals wait for the leader's
+    /// answer, which names the first copy.
     pub(crate) fn missed_entries(&self) {
         self.seen_from.store(self.sequence.load(Ordering::Relaxed), Ordering::Relaxed);
     }
@@ -304,7 +307,7 @@ impl ClassQueue {
         self.state().connected_to.as_ref() == Some(leader)
     }
 
-    /// openraft refuses proposals: the next are proposed at `until`.
+    /// Delays further proposals until `until`, because openraft refuses them now.
     pub(super) fn pause(&self, until: Instant) {
         self.state().pause_until = Some(until);
     }

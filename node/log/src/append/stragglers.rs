@@ -1,26 +1,27 @@
 //! When bulk entries pause for a *straggler*: a follower that has fallen a little behind.
 //!
-//! A load fills the thin links to all followers alike. One that has lost a second would therefore
-//! lag until the load ends, and so would each read in its datacenter. Pauses give it a quarter of
-//! the time at most. A follower that falls far behind all the same is slower than the majority, and
-//! gets none.
+//! A load fills the thin links to all followers alike. A follower that has lost a second would
+//! therefore lag until the load ends, and so would each read in its datacenter. Pauses let it catch
+//! up, and take a quarter of the time at most. A follower that still falls far behind is slower
+//! than the majority, and gets no pauses.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 /// A follower that lacks an entry of this age is no longer a straggler.
 const FAR_BEHIND: Duration = Duration::from_secs(5);
-/// A shorter pause would end before the links have passed what is queued.
+/// The longest pause. With a lower limit, a pause would end before the links have sent what is
+/// queued.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// After a pause, bulk entries go on for this multiple of its length.
 const WORK_FACTOR: u32 = 3;
 
-/// See the top of this file.
+/// Decides when bulk entries pause, from their commit times and the progress of the followers.
 #[derive(Default)]
 pub(super) struct Stragglers {
-    /// When each recent bulk entry was committed, oldest first.
+    /// The commit time and the index of each recent bulk entry, oldest first.
     commits: VecDeque<(Duration, u64)>,
-    /// The newest entry that is older than those.
+    /// The newest bulk entry that was committed more than [`FAR_BEHIND`] ago.
     far_behind_index: u64,
     paused_since: Option<Duration>,
     /// No pause begins before this time.
@@ -28,7 +29,7 @@ pub(super) struct Stragglers {
 }
 
 impl Stragglers {
-    /// The bulk entry at this index is committed.
+    /// Records that the bulk entry at this index is committed now.
     pub fn committed(&mut self, index: u64, now: Duration) {
         self.forget_old_commits(now);
         self.commits.push_back((now, index));

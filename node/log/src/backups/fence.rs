@@ -1,7 +1,7 @@
 //! The [`Ownership`] of each backup, and the refusal of writes once the cluster has a successor.
 //!
-//! The file `ownership` keeps the values. A node that was down when a writer reported them learns
-//! them from its peers.
+//! The file `ownership` keeps the ownerships. A node that was down when a backup agent reported
+//! them learns them from its peers.
 
 use super::KnownBackups;
 use crate::consensus::group::Group;
@@ -23,7 +23,7 @@ pub(super) const FILE: MarkerFile =
 /// How often a node passes a refusal or a restore on to its peers, and how long it waits for them.
 const SPREAD_EVERY: Duration = Duration::from_secs(1);
 
-/// By URL.
+/// The ownership of each backup, by the backup's URL.
 pub(super) type Ownerships = BTreeMap<String, Ownership>;
 
 /// Notes on the disk of a restored log that its cluster is to continue the backup at `url`, which
@@ -54,7 +54,7 @@ impl KnownBackups {
         })
     }
 
-    /// The values that hold in the log's epoch.
+    /// The ownerships that belong to the log's current epoch.
     pub(super) fn ownerships(&self, readiness: &Readiness) -> Ownerships {
         let mut ownerships = self.known.read(|table| table.ownerships.clone());
         ownerships.retain(|_, ownership| Some(ownership.epoch) == readiness.store.epoch());
@@ -62,7 +62,8 @@ impl KnownBackups {
     }
 }
 
-/// Passes the values that are not clear on to the other log nodes, and adopts their newer ones.
+/// Sends the other log nodes each ownership that records a refusal or a restore, and adopts newer
+/// ownerships from their answers. Never returns.
 pub(crate) async fn spread(
     backups: Arc<KnownBackups>,
     group: Group,

@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A report of less progress is that of a slower writer, unless the other one has been silent for
-/// this long.
+/// A report with less progress than the known one is ignored, because it comes from a slower agent.
+/// It counts only once the known report is this old.
 const OUTDATED_AFTER: Duration = Duration::from_secs(30);
-/// The writers that are remembered for each backup: one in each datacenter, over many restarts.
+/// The most agents that are remembered for each backup: one in each datacenter, over many restarts.
 const WRITERS_MAX: usize = 32;
 
 #[derive(Clone, Default)]
 pub struct Table {
-    /// By URL.
+    /// The report that counts for each backup, by the backup's URL.
     pub reports: BTreeMap<String, ReceivedReport>,
     pub ownerships: Ownerships,
 }
@@ -26,26 +26,26 @@ pub struct Table {
 pub struct ReceivedReport {
     pub report: BackupReport,
     received: Timestamp,
-    /// The same by the monotonic clock; none if the report was read from the file.
+    /// When the report was received, as [`Now::uptime`]; none if the report was read from the file.
     #[serde(skip)]
     uptime: Option<Duration>,
     drill: Option<DrillReport>,
-    /// The beginning of the period that was reported when a drill failed. The writer reports
-    /// another once it has a new base.
+    /// The start of the restorable period that was reported when a drill failed. That period is
+    /// hidden from the status. The agent reports another period once it has a new base.
     #[serde(skip)]
     disproved_from: Option<Timestamp>,
     #[serde(skip)]
     activity: WriterActivity,
-    /// The writers that have reported to this process, the newest first.
+    /// The agents that have reported to this process, the newest first.
     #[serde(skip)]
     writers: Vec<u64>,
 }
 
-/// A moment by both clocks.
+/// The current time, by the wall clock and by the monotonic clock.
 #[derive(Clone, Copy)]
 pub struct Now {
     pub time: Timestamp,
-    /// Since the file was read.
+    /// The monotonic time since this process read the file `backups`.
     pub uptime: Duration,
 }
 
@@ -82,11 +82,11 @@ impl Table {
             known.received = now.time;
             known.uptime = Some(now.uptime);
         } else if report.writer == known.report.writer && report.archived.is_some() {
-            // The bucket has lost entries that this writer had reported.
+            // The bucket has lost entries that this agent had reported.
             known.report.restorable = None;
             known.report.problem = report.problem;
         } else if is_outdated {
-            // A writer that cannot read the bucket knows nothing of its content.
+            // An agent that cannot read the bucket knows nothing of its content.
             known.report.problem = report.problem;
         }
         Ok(if is_new { Save::Now } else { Save::Later })
@@ -108,7 +108,8 @@ impl Table {
         Save::Now
     }
 
-    /// A cleared ownership stays, or a peer would bring the old one back.
+    /// Forgets a backup's report. Its ownership is cleared and not removed, or a peer would bring
+    /// the old ownership back.
     pub fn forget(&mut self, url: &str) {
         self.reports.remove(url);
         if let Some(ownership) = self.ownerships.get_mut(url) {
@@ -116,7 +117,8 @@ impl Table {
         }
     }
 
-    /// The backup at a URL. A new one has no progress, and falls behind from now on.
+    /// Returns the record of the backup at a URL. A new record has no progress, and ages from now
+    /// on.
     fn get_or_insert(&mut self, url: &str, now: Now) -> &mut ReceivedReport {
         self.reports.entry(url.to_owned()).or_insert_with(|| ReceivedReport {
             report: BackupReport {
@@ -146,7 +148,8 @@ impl ReceivedReport {
         self.drill = Some(drill);
     }
 
-    /// A refusal also shows in the report, for callers that know no details.
+    /// Returns the backup's details. A refusal is also copied into the report, for callers that
+    /// read only the report.
     pub fn details(&self, ownership: Option<&Ownership>, now: Now) -> BackupDetails {
         let refusal = ownership.and_then(|ownership| ownership.refusal.clone());
         let mut report = self.report.clone();
@@ -164,8 +167,8 @@ impl ReceivedReport {
         }
     }
 
-    /// The age grows also when the time of day is set back, or a dead writer would seem to be at
-    /// work.
+    /// The time since the report was received. The age also grows when the wall clock is set back,
+    /// or a dead agent would seem to be at work.
     fn age(&self, now: Now) -> Duration {
         self.uptime.map_or_else(
             || now.time.since(self.received).max(now.uptime),

@@ -34,7 +34,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long a call waits until the next step is possible. After that it returns the progress so
 /// far.
 const WAIT_WITHIN: Duration = Duration::from_secs(2);
-/// Between two checks of what the next step needs.
+/// The pause between two checks whether the next step is possible.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 /// A change that is half done for this long was abandoned by its leader.
 const ABANDONED_AFTER: Duration = Duration::from_secs(2);
@@ -62,7 +62,8 @@ impl Changes {
         &self.forwarder.group
     }
 
-    /// As leader: plans the change, and takes its steps until it is done or must wait.
+    /// Plans the change on the leader, and takes its steps until it is done or must wait. Returns
+    /// none if this node does not lead any more, or the attempt must be repeated.
     async fn lead(&self, call: &LogChange) -> Result<Option<LogChangeReply>, CallError> {
         let group = self.group();
         let wait_until = group.env.now() + WAIT_WITHIN;
@@ -123,8 +124,8 @@ impl Changes {
         }
     }
 
-    /// Writes a change of members, unless they have changed meanwhile. False if it was not written,
-    /// and another attempt may succeed.
+    /// Writes a change of members, unless they have changed meanwhile. Returns false if the change
+    /// was not written, and another attempt may succeed.
     pub(super) async fn write_members(
         &self,
         input: &PlanInput,
@@ -138,8 +139,8 @@ impl Changes {
             return Ok(false);
         }
         tracing::info!("changing the members of the log: {change}");
-        // New voters alone could elect a leader while a statement lasts that only the old ones have
-        // promised to keep.
+        // Let the statements and promises of local reads end first. The new voters have promised
+        // nothing, and could elect another leader while a statement is still valid.
         let _pause = self.group().hold.pause().await;
         let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
         match raft.change_membership_if(change, former == FormerVoters::Learn, unchanged).await {
@@ -215,7 +216,7 @@ impl Changes {
         }
     }
 
-    /// What a node reports that may become a member.
+    /// Asks the node that a change adds or replaces for its Raft id, datacenter and epoch.
     async fn ask_candidate(&self, node: &Name) -> Result<Candidate, Unanswered> {
         let Forwarder { group, network, readiness } = &self.forwarder;
         if *node != group.options.node && !network.has_address(node) {

@@ -21,11 +21,11 @@ pub type Precondition = openraft::raft::Precondition<LogTypes>;
 /// The state of a member, as the leader sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
-    /// The newest entry that it is known to hold.
+    /// The newest entry that the member is known to hold.
     pub matched: Option<u64>,
-    /// Whether it responds, under this Raft id.
+    /// Whether the member responds, under this Raft id.
     pub responds: bool,
-    /// Why a quorum cannot count on it, although it may respond.
+    /// Why a quorum cannot count on the member, although it may respond.
     pub shortfall: Option<Shortfall>,
 }
 
@@ -33,7 +33,7 @@ pub struct Health {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     pub raft_id: u64,
-    /// According to its certificate.
+    /// The datacenter in the node's certificate.
     pub datacenter: Name,
     /// The epoch of the node's log; none when that log is empty.
     pub epoch: Option<Epoch>,
@@ -44,11 +44,11 @@ pub struct Candidate {
 pub struct PlanInput {
     pub epoch: Epoch,
     pub membership: Membership,
-    /// The index of the membership.
+    /// The index of the entry that has set `membership`.
     pub at: u64,
     /// The newest entry of the leader's log.
     pub last: u64,
-    /// The leader, which plans.
+    /// The Raft id of the leader, which makes the plan.
     pub leader: u64,
     pub health: BTreeMap<u64, Health>,
     pub drained: BTreeSet<Name>,
@@ -64,12 +64,12 @@ pub struct PlanInput {
 /// Why the leader knows nothing of the node that a change adds or replaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unanswered {
-    /// Neither DNS nor the leader's topology names it.
+    /// Neither DNS nor the leader's topology names the node.
     NoAddress,
     Failed(String),
 }
 
-/// The next step. After each, the leader plans again.
+/// The next step of a change. After each step, the leader plans again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembershipStep {
     /// Everything is as requested.
@@ -91,7 +91,7 @@ pub struct Decision {
     pub step: MembershipStep,
 }
 
-/// Plans a change.
+/// Plans a change, and chooses its next step.
 pub fn decide(input: &PlanInput, change: &Change) -> Decision {
     let mut draft = Draft::new(input);
     let step = match change {
@@ -170,18 +170,19 @@ impl PlanInput {
         id == self.leader || self.health(id).responds
     }
 
-    /// How many of these respond.
+    /// How many of the voters respond.
     fn responding(&self, voters: &BTreeSet<u64>) -> usize {
         voters.iter().filter(|id| self.responds(**id)).count()
     }
 
-    /// Whether a quorum can count on it now.
+    /// Whether a quorum can count on a member now: it responds, holds entries, and has no
+    /// shortfall.
     fn counts(&self, id: u64) -> bool {
         let Health { matched, shortfall, .. } = self.health(id);
         self.responds(id) && matched.is_some() && shortfall.is_none()
     }
 
-    /// How many of these a quorum can count on.
+    /// How many of the voters a quorum can count on.
     fn counting(&self, voters: &BTreeSet<u64>) -> usize {
         voters.iter().filter(|id| self.counts(**id)).count()
     }
@@ -455,7 +456,8 @@ impl<'a> Draft<'a> {
         Ok(MembershipStep::Drain(self.drained.clone()))
     }
 
-    /// The node that a change adds or replaces, if that is possible.
+    /// Returns the node that a change adds or replaces. Fails if the node did not respond, or has a
+    /// log of another epoch.
     fn candidate(&self, node: &Name) -> Result<&'a Candidate, Impossible> {
         let unreachable =
             |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
@@ -484,7 +486,9 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Checks the new voters.
+    /// Fails unless a majority of the new voters responds. Records a refusal if a further
+    /// datacenter becomes a single point of failure, and adds the notes and warnings about the new
+    /// quorum.
     fn check_majorities(&mut self) -> Result<(), Impossible> {
         let of = quorum(&self.voters);
         let responding = self.input.responding(&self.voters);
@@ -516,8 +520,8 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    /// Whether all of these may vote or lead now; otherwise records their progress as what the plan
-    /// waits for.
+    /// Whether all members in `ids` may vote or lead now. If not, the plan waits for those that are
+    /// behind, and records their progress.
     fn have_caught_up(&mut self, ids: &BTreeSet<u64>) -> bool {
         let behind = ids.iter().copied().filter(|id| !self.input.counts(*id)).map(|id| {
             let Health { matched, responds, shortfall } = self.input.health(id);
@@ -532,7 +536,7 @@ impl<'a> Draft<'a> {
         caught_up
     }
 
-    /// The leader is to be removed: another must lead first.
+    /// Returns the step that transfers leadership, which must precede the removal of the leader.
     fn transfer_first(&mut self) -> MembershipStep {
         self.notes.push(Note::LeaderTransfersFirst { leader: self.name(self.input.leader) });
         let target = |drained| self.input.transfer_target(&self.voters, drained);
@@ -556,7 +560,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The name of a member; of one that is not known, its Raft id.
+    /// The name of a member, or its Raft id in hexadecimal if the member is unknown.
     fn name(&self, id: u64) -> Name {
         let node = self.nodes.get(&id).or(self.input.membership.get_node(&id));
         node.map_or_else(

@@ -22,7 +22,7 @@ pub struct ChangePlan {
     /// Whether everything is as requested already.
     pub nothing_to_do: bool,
     pub notes: Vec<Note>,
-    /// Allowed, but unwise.
+    /// Consequences of the change that are allowed, but unwise.
     pub warnings: Vec<Warning>,
     /// What the next step waits for.
     pub waits: Option<Wait>,
@@ -38,7 +38,8 @@ pub enum Role {
     Learner,
 }
 
-/// What happens, and what may fail afterwards.
+/// Information for the operator: what the change does, and which failures the log survives
+/// afterwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     MemberAlready {
@@ -130,9 +131,9 @@ pub enum Wait {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Behind {
     pub node: Name,
-    /// The entries that it has; none if it does not respond.
+    /// The number of entries that the member has; none if it does not respond.
     pub entries: Option<u64>,
-    /// The entries of the log.
+    /// The number of entries in the leader's log.
     pub of: u64,
     pub shortfall: Option<Shortfall>,
 }
@@ -159,7 +160,7 @@ pub enum Impossible {
         node: Name,
         why: String,
     },
-    /// The leader has no address of it.
+    /// The leader has no address of the node.
     NoAddress {
         node: Name,
     },
@@ -224,7 +225,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// More than half.
+    /// The number of voters that must agree: more than half.
     pub fn size(self) -> usize {
         self.voters / 2 + 1
     }

@@ -1,4 +1,4 @@
-//! A member whose disk is empty or outdated takes its place again, under a new Raft id.
+//! A member whose disk is empty or outdated rejoins the log, under a new Raft id.
 //!
 //! An empty node that the members list under another Raft id asks the leader to replace that id, as
 //! `beam log replace` does. A node with an outdated log first restarts and archives it. The log is
@@ -9,8 +9,9 @@
 //! may need this node's files. A node that the members do not list under any id never adds itself,
 //! since an operator may have removed it.
 //!
-//! A spare and the node of a read region add themselves as learners whenever they are empty. The
-//! latter has no vote to lose or to gain, so it also archives a log that a recovery has superseded.
+//! A spare and the node of a read region add themselves as learners whenever they are empty. A node
+//! of a read region has no vote to lose or to gain, so it also archives a log that a recovery has
+//! superseded.
 
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
@@ -40,12 +41,12 @@ use tokio::sync::watch;
 /// The pause between two steps. The leader's answers do not wait until this node has caught up,
 /// which takes long if it needs the whole log.
 const STEP_EVERY: Duration = Duration::from_secs(1);
-/// A voter that has heard no leader for this long asks whether it is still one. Elections are over
-/// sooner.
+/// A voter that has heard no leader for this long asks whether it is still a voter. Elections are
+/// over sooner.
 const SILENT_FOR: Duration = Duration::from_secs(3);
 /// How long a log node may take to report its state, or a leader to have itself confirmed.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// A change of members takes several commits.
+/// The time limit of a call that changes the members, which takes several commits.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
 /// The dependencies of rejoining.
@@ -124,9 +125,11 @@ impl Rejoin {
         self.group.options.layout().read_regions.contains(&self.group.options.datacenter)
     }
 
-    /// `is_recorded` says that the rebuild of which this is a step has been recorded.
+    /// Asks the other nodes for their state, and takes the next step of rejoining, if there is one.
+    /// `is_recorded` says whether the record of repairs has this rebuild already.
     async fn step(&self, has_lost_data: bool, is_recorded: &mut bool) -> Result<(), CallError> {
-        // Read first: a leader that has sent entries to this node lists it in any later answer.
+        // Read this node's state first: a leader that has sent it entries lists it in any later
+        // answer.
         let own = info(&self.group, &self.store);
         let ask =
             |node: Name| async move { self.network.ask(&node, &LogInfo, ANSWER_WITHIN).await };
@@ -145,7 +148,8 @@ impl Rejoin {
         else {
             return Ok(());
         };
-        // This node does not count for that quorum: it abstains, or has an id that is no voter's.
+        // Have a quorum confirm the leader. This node does not count for that quorum: it abstains,
+        // or its Raft id is no voter's.
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;
         match step {
@@ -157,7 +161,7 @@ impl Rejoin {
                     CallError::elsewhere(Code::Unavailable, withheld.to_string())
                 })?;
             }
-            // A pause protects files, and this node has none.
+            // A pause of repairs protects files. This node has none, so it only records the repair.
             RejoinStep::Replace if !*is_recorded && own.last.is_none() => {
                 let now = Timestamp::from_unix(self.group.env.unix_time());
                 self.remote
@@ -179,8 +183,9 @@ impl Rejoin {
         }
     }
 
-    /// This node has no vote that counts, so it need not wait. But its files may be deleted later
-    /// only if the others can do without them now.
+    /// Archives an outdated log. This node has no vote that counts, so it need not wait for the
+    /// others. But the archived files may be deleted later only if the others can do without them
+    /// now.
     async fn archive_outdated(&self) -> Result<(), CallError> {
         let Group { env, options, .. } = &self.group;
         match damage::permit_deletion(env, &self.remote, &options.node).await {
@@ -189,8 +194,8 @@ impl Rejoin {
         }
     }
 
-    /// Leaves the marker of a rebuild, which the next start completes. `prepare` says what becomes
-    /// of the [`old_files`].
+    /// Writes the marker of a rebuild, and requests the restart that completes it. `prepare`
+    /// decides what becomes of the [`old_files`].
     async fn archive(
         &self,
         adjective: &str,
@@ -292,7 +297,8 @@ fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Opt
     has_former_id.then_some(RejoinStep::Replace)
 }
 
-/// What the node of a read region does where any other waits for an operator.
+/// The step of a node in a read region, in the cases in which other nodes wait for an operator: it
+/// archives the log of an older epoch, and adds itself if it is empty.
 fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<RejoinStep> {
     if own.epoch.is_some() && own.epoch != leader.epoch {
         return (own.epoch < leader.epoch).then_some(RejoinStep::Archive);
@@ -300,14 +306,16 @@ fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<Re
     decide_as_spare(own, leader)
 }
 
-/// A node with a log that the members do not list was removed by an operator.
+/// Lets an empty node add itself if the members do not list it. An unlisted node that has a log was
+/// removed by an operator, and stays out.
 fn decide_as_spare(own: &LogInfoReply, leader: &LogInfoReply) -> Option<RejoinStep> {
     let is_listed = leader.members.iter().any(|member| member.node == own.node);
     (own.last.is_none() && !is_listed).then_some(RejoinStep::Add)
 }
 
-/// Another node that is being replaced and responds, unless the replacement of this one has begun,
-/// too. Nodes take turns, so that the leader sends its whole log to one at a time.
+/// Returns the node that this one must wait for: another node that is being replaced and responds.
+/// Returns none once this node's own replacement has begun. Nodes are replaced one at a time, so
+/// that the leader sends its whole log to only one of them.
 fn waits_for<'a>(me: u64, members: &'a [Member], others: &[LogInfoReply]) -> Option<&'a Name> {
     let replaces =
         |new: &&Member| !new.voter && members.iter().any(|old| old.voter && old.node == new.node);

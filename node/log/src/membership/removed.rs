@@ -20,7 +20,7 @@ use std::time::Duration;
 /// When no leader was heard for this long, a node asks whether it is still a member. Elections are
 /// over sooner.
 const SILENT_FOR: Duration = Duration::from_secs(5);
-/// How often it asks.
+/// How often a node without a leader asks whether it is still a member.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -38,7 +38,7 @@ impl Removed {
 
     /// Waits until this node is removed, and returns the error for its readers.
     pub async fn refusal(&self, me: &Name) -> CallError {
-        // The sender, which is in `self`, does not end before this does.
+        // This fails only if the sender is dropped, which `self` holds.
         let _ = self.0.subscribe().wait_until(|removed| *removed).await;
         CallError::elsewhere(Code::Unavailable, format!("{me} is no longer a member of the log"))
     }

@@ -1,12 +1,13 @@
 //! The leader replaces a dead voter by a learner of the same datacenter. The two exchange their
-//! places in one change of members, so each datacenter keeps its number of votes, and the dead node
+//! roles in one change of members, so each datacenter keeps its number of votes, and the dead node
 //! is a spare when it returns.
 //!
 //! The silence of a voter counts only while such a learner responds and the datacenter is not
-//! drained. Otherwise it says nothing about that one machine: after an outage of the whole
+//! drained. Otherwise the silence says nothing about that one machine: after an outage of the whole
 //! datacenter, the spare may merely have started first.
 //!
-//! Followers count it, too, by what their leader reports. So a new leader continues the count.
+//! Followers also measure the silence, from their leader's reports. So a new leader continues the
+//! count.
 
 use super::change::Changes;
 use super::members::{self, FormerVoters};
@@ -32,7 +33,7 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 /// A member responds if it has answered within so many leases.
 const LEASES_SILENT: u32 = 4;
 
-/// The dependencies of this task.
+/// The task that replaces dead voters by spares.
 pub(crate) struct Spares {
     pub changes: Changes,
     pub leadership: Arc<Leadership>,
@@ -76,7 +77,8 @@ impl Spares {
         }
     }
 
-    /// The pairs by the connections that the leader reports. Returns none if it does not respond.
+    /// Returns the pairs of a silent voter and a possible spare, judged by the connections in the
+    /// leader's status. Returns none if the leader does not respond.
     async fn pairs_as_follower(&self) -> Option<Vec<Pair>> {
         let Forwarder { group, network, readiness } = &self.changes.forwarder;
         let own = info(group, &readiness.store);
@@ -107,8 +109,8 @@ impl Spares {
         Some(pairs)
     }
 
-    /// As leader, returns the pairs of a silent voter and a learner that could replace it. Returns
-    /// none while this node has not led for long enough to know.
+    /// Returns the pairs of a silent voter and a possible spare, judged by this leader's
+    /// heartbeats. Returns none while this node has not led for long enough to know.
     fn pairs_as_leader(&self) -> Option<Vec<Pair>> {
         let group = &self.changes.forwarder.group;
         let store = &self.changes.forwarder.readiness.store;
@@ -144,7 +146,8 @@ impl Spares {
         Some(pairs.collect())
     }
 
-    /// Returns whether it was attempted.
+    /// Gives the dead voter's vote to the spare, if that is safe and repairs are permitted. Returns
+    /// whether the change of members was attempted.
     async fn exchange(&self, (dead, spare): Pair, silence: Duration) -> Result<bool, CallError> {
         let Some(input) = self.changes.collect(None).await? else { return Ok(false) };
         let Some(change) = members::exchange(&input, dead, spare) else { return Ok(false) };

@@ -3,20 +3,22 @@
 //!
 //! Such a node has forgotten entries that it acknowledged and votes that it gave, so it could help
 //! to elect a leader that lacks committed entries. Its own disk cannot show that, but the other
-//! nodes can. Every second, each node reports to the others what it has [`Promised`]. They remember
-//! the most that they have heard, also on their disks, so that it outlives leaders and restarts. A
-//! leader adds what the node has acknowledged. The answer to a report is what is remembered: a node
+//! nodes can. Every second, each node reports to the others what it has [`Promised`]. The others
+//! act as its witnesses (unrelated to witness datacenters): they remember its highest vote and
+//! committed index, also on their disks, so that these outlive leaders and restarts. A leader adds
+//! what the node has acknowledged. Each report is answered with the remembered values, and a node
 //! that has less has lost data.
 //!
 //! A new leader would fill the gap and hide it. So after its start, a node exchanges no Raft
-//! message with another node before it has *met* that node, that is, has compared its answer with
-//! what the disk held at the start.
+//! message with another node before it has compared that node's answer with what the disk held at
+//! the start.
 //!
 //! A node that has lost data takes no further part in Raft under its id. [`super::rejoin`] gives it
 //! a new one.
 //!
-//! A loss stays unnoticed if no running node knows of it: that of the last second's promises after
-//! a change of the leader, or of the last three seconds' after all nodes have stopped.
+//! A loss stays unnoticed if no running node knows of it. That can happen to the promises of the
+//! last second after a change of the leader, and to those of the last three seconds after all nodes
+//! have stopped.
 
 use crate::consensus::group::Group;
 use crate::consensus::network::Network;
@@ -44,16 +46,17 @@ use tokio::sync::oneshot;
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How long a node may take to answer: a handshake and a call across the world.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// The pause between attempts to meet a node.
+/// The pause between attempts at the first comparison with a node.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 /// How often a leader notes what the members have acknowledged. openraft forgets that when the
 /// leader changes.
 const NOTE_EVERY: Duration = Duration::from_millis(100);
-/// How often what is remembered is saved if it has changed. Saving takes two syncs of the log's
-/// disk.
+/// How often the remembered promises are saved if they have changed. Saving takes two syncs of the
+/// log's disk.
 const SAVE_EVERY: Duration = Duration::from_secs(2);
 
-/// What this node remembers of the others, and what they have said about it.
+/// Remembers the promises of the other members, and whether one of them has shown that this node
+/// has lost data.
 pub(crate) struct Witness {
     env: Env,
     store: LogStore,
@@ -64,7 +67,8 @@ pub(crate) struct Witness {
 #[derive(Default)]
 struct State {
     remembered: Remembered,
-    /// The nodes that may know of promises that this node has made since its start.
+    /// The nodes with which the first comparison since the start is over. These nodes may know of
+    /// promises that this node has made since.
     compared_with: BTreeSet<Name>,
     loss: Option<Loss>,
 }
@@ -97,11 +101,11 @@ impl fmt::Display for Loss {
     }
 }
 
-/// What this node has at one time.
+/// This node's vote, committed index and last index at one moment.
 #[derive(Clone, Copy, Debug)]
 struct DiskState {
     promised: Promised,
-    /// The end of its log.
+    /// The last index of this node's log.
     last: Option<LogIndex>,
 }
 
@@ -117,7 +121,7 @@ impl DiskState {
         Self { promised: Promised { vote: store.vote().as_ref().map(leader_of), committed }, last }
     }
 
-    /// What this lacks of what another node remembers.
+    /// Returns the entries or the vote that another node remembers and this state lacks, if any.
     fn lacks(&self, known: &LogWitnessReply) -> Option<Forgotten> {
         let has_seen_later_leader = self.promised.vote > known.promised.vote;
         let matched = if has_seen_later_leader { None } else { known.matched };
@@ -136,7 +140,8 @@ fn leader_of(vote: &Vote) -> (u64, u64) {
 }
 
 impl Witness {
-    /// `store` was just opened.
+    /// Records the state of `store` as the state at the start, so the store must just have been
+    /// opened.
     pub fn new(env: Env, store: LogStore) -> Self {
         Self { env, at_start: DiskState::of(&store), store, state: Mutex::default() }
     }
@@ -158,7 +163,8 @@ impl Witness {
         self.state().loss.clone()
     }
 
-    /// Remembers the report of a member, and returns the most that is known of it.
+    /// Remembers the report of a member, and returns the highest values that this node knows of
+    /// that member.
     pub fn answer(&self, group: &Group, caller: &Name, call: &LogWitness) -> LogWitnessReply {
         let membership = group.raft.server_metrics().borrow_watched().membership_config.clone();
         if membership
@@ -226,7 +232,8 @@ impl Witness {
         self.state().compared_with.contains(node)
     }
 
-    /// What this node must have had if another node remembers it.
+    /// The state to compare with a node's answer: the state at the start until the first comparison
+    /// with that node, and the current state afterwards.
     fn disk_state_for(&self, node: &Name) -> DiskState {
         if self.has_compared_with(node) { DiskState::of(&self.store) } else { self.at_start }
     }
@@ -251,7 +258,7 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
         promised: witness.disk_state_for(node).promised,
     };
     let known = network.ask(node, &report, ANSWER_WITHIN).await?;
-    // Taken after the answer, so that it includes all that the answer can know of.
+    // Read the state after the answer, so that it includes all that the other node can know of.
     let forgotten = if is_planted(Bug::OlderDiskUnnoticed) {
         None
     } else {
@@ -270,8 +277,8 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Waits until this node may ask another for its vote. Fails if it has lost data, or cannot meet
-/// the other.
+/// Waits until this node may ask another for its vote. Fails if this node has lost data, or the
+/// first comparison with the other node fails.
 pub(crate) async fn before_asking(network: &Network, node: &Name) -> Result<(), CallError> {
     if !network.witness().has_compared_with(node) {
         compare(network, node).await?;
@@ -283,7 +290,7 @@ pub(crate) async fn before_asking(network: &Network, node: &Name) -> Result<(), 
 pub(crate) async fn before_accepting(network: &Network, node: &Name) -> Result<(), CallError> {
     let witness = network.witness();
     if !witness.has_compared_with(node) {
-        // In a task, because the sender may give up sooner each time.
+        // Compare in a task, because the sender may give up sooner each time.
         let (done, compared) = oneshot::channel();
         witness
             .env
@@ -297,8 +304,9 @@ pub(crate) async fn before_accepting(network: &Network, node: &Name) -> Result<(
     witness.check()
 }
 
-/// A node may reach this one although this one cannot reach it, as with a wrong DNS record. Raft
-/// works then, and must go on.
+/// Tries the first comparison with a node for [`ANSWER_WITHIN`], and then counts it as done. A node
+/// may reach this one although this one cannot reach it, as with a wrong DNS record. Raft works
+/// then, and must go on.
 async fn compare_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>) {
     let witness = network.witness();
     let give_up = witness.env.now() + ANSWER_WITHIN;
@@ -310,11 +318,11 @@ async fn compare_or_give_up(network: Network, node: Name, done: oneshot::Sender<
         }
         witness.env.sleep(RETRY_EVERY).await;
     }
-    // The message may no longer wait.
+    // The call that waited for the comparison may have ended.
     let _ = done.send(());
 }
 
-/// Reports to all other log nodes, again and again.
+/// Reports to all other log nodes every [`REPORT_EVERY`]. Never returns.
 pub(crate) async fn report(group: Group, network: Network) {
     loop {
         let others = group.others();
@@ -323,8 +331,8 @@ pub(crate) async fn report(group: Group, network: Network) {
         let comparing = others.into_iter().map(|node| async move {
             let witness = network.witness();
             while let Err(e) = compare(network, &node).await {
-                // A node is met as soon as it has started, so that no election has to wait for
-                // that.
+                // Retry the first comparison quickly, so that it is done as soon as the other node
+                // has started, and no election has to wait for it.
                 if witness.has_compared_with(&node) || witness.env.now() >= next_at {
                     tracing::debug!("cannot report to {node} what this node has on disk: {e}");
                     break;
