@@ -1,5 +1,5 @@
-//! When each member last acknowledged a packet of the leader: decided here, without I/O and without
-//! a clock.
+//! When each member last acknowledged a packet of the leader. This module has no I/O and reads no
+//! clock.
 //!
 //! QUIC acknowledges each keepalive, so a leader learns within a few keepalives that either
 //! direction is cut, and needs no message for it.
@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// See the top of this file.
+/// A leader's record of which members it hears.
 #[derive(Debug, Default)]
 pub(crate) struct Acks {
     /// The Raft id of the leader.
     me: u64,
-    /// While the voters change, there are two sets.
+    /// The sets of voters: one, or two while the members change.
     voters: Vec<BTreeSet<u64>>,
     members: BTreeMap<u64, Member>,
 }
@@ -27,13 +27,14 @@ struct Member {
 }
 
 impl Acks {
-    /// The node `me` leads these voters.
+    /// Sets the Raft id of the leader, and the voters that it leads.
     pub fn set_voters(&mut self, me: u64, voters: Vec<BTreeSet<u64>>) {
         self.me = me;
         self.voters = voters;
     }
 
-    /// A member has acknowledged a packet. A silence of `long` or more before it is remembered.
+    /// Records that a member has acknowledged a packet. If that ends a silence of at least
+    /// `long_silence`, the member is not [steady](Acks::is_steady) for a while.
     pub fn add(&mut self, member: u64, now: Instant, long_silence: Duration) {
         let member = self.members.entry(member).or_insert(Member { last: now, resumed: None });
         if now.duration_since(member.last) >= long_silence {
@@ -54,7 +55,8 @@ impl Acks {
             || is_majority(&self.voters, |id| *id == self.me || self.has_heard(*id, now, within))
     }
 
-    /// Whether a member is not in a long silence, and has not just ended one.
+    /// Whether a member was heard within the last `long_silence`, and no silence of that length has
+    /// ended in that time.
     pub fn is_steady(&self, member: u64, now: Instant, long_silence: Duration) -> bool {
         let resumed = self.members.get(&member).and_then(|member| member.resumed);
         self.has_heard(member, now, long_silence)

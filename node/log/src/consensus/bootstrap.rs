@@ -1,4 +1,4 @@
-//! Bootstrap of the cluster, once.
+//! Creates a new cluster from empty log nodes, exactly once.
 //!
 //! A log node whose disk is empty draws a random Raft id. The first log node of the topology asks
 //! all others; when all answer and none has ever held an entry or voted, and no view [has
@@ -29,16 +29,16 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two attempts to reach all log nodes.
+/// The pause between two attempts to reach all log nodes.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 /// How long a log node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// A node that is not initialized says why after this time, in which the nodes of a new cluster
-/// have usually found one another.
+/// A node that is not initialized logs the reason after this time, in which the nodes of a new
+/// cluster have usually found one another.
 const REPORT_FIRST_AFTER: Duration = Duration::from_secs(5);
-/// The interval at which it says so again.
+/// How often a node that is not initialized logs the reason again.
 const REPORT_EVERY: Duration = Duration::from_secs(60);
-/// Between two attempts of a new leader to reach a majority.
+/// The pause between two attempts of a new leader to reach a majority.
 const RETRY_EVERY: Duration = Duration::from_millis(20);
 
 /// How far the bootstrap is, as this node sees it.
@@ -46,7 +46,7 @@ const RETRY_EVERY: Duration = Duration::from_millis(20);
 enum Stage {
     /// There are no members yet, or none that this node knows.
     Blocked(Blocker),
-    /// There are members.
+    /// This node knows the members, but has not seen the first entry with data yet.
     Members,
     /// The log holds its first data.
     Initialized,
@@ -61,7 +61,7 @@ pub enum Blocker {
     NoLeaderYet { known_to: Name },
     /// The node's disk is empty, and the members still list the node under its old Raft id.
     DiskLost { me: Name, members: Vec<Name> },
-    /// The cluster exists without it.
+    /// The cluster exists, and this node is not among its members.
     NotAMember { me: Name, members: Vec<Name> },
     /// Log nodes of the topology do not answer, each with the reason.
     Unreachable(Vec<(Name, String)>),
@@ -144,11 +144,12 @@ impl Bootstrap {
 
     /// Waits until the log holds its first data.
     pub async fn initialized(&self) {
-        // The sender, which is in `self`, does not end before this does.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.0.subscribe().wait_until(|stage| *stage == Stage::Initialized).await;
     }
 
-    /// For the state machine: the first data that is applied ends the bootstrap.
+    /// Returns the state machine's callback, which ends the bootstrap when the first entry with
+    /// data is applied.
     pub fn on_apply(&self) -> OnApply {
         let stage = self.0.clone();
         Arc::new(move |entry| {
@@ -234,10 +235,10 @@ impl Bootstrapper {
         std::future::pending().await
     }
 
-    /// The first members, if this node is to create the cluster: all log nodes of the topology
-    /// answer, and all are empty. Spares and those of read regions are not waited for, and [add
-    /// themselves](crate::membership::rejoin) later. (This node may have created it already, and
-    /// lost power before that was on its disk: then it does so again.)
+    /// Returns the first members, if this node is to create the cluster: all log nodes of the
+    /// topology answer, and all are empty. Spares and the nodes of read regions are not waited for,
+    /// and [add themselves](crate::membership::rejoin) later. If this node has created the cluster
+    /// before, but lost power before that was on its disk, it creates the cluster again.
     async fn find_members(
         &self,
         old_data: &mut OldData,
@@ -312,8 +313,8 @@ impl Bootstrapper {
         }
     }
 
-    /// As leader: appends the first entry if there is no data in the log. What earlier leaders may
-    /// have written is known once this leader has committed an entry of its own.
+    /// Appends the first entry if this node leads and the log has no data. The leader first commits
+    /// an entry of its own, because only then does it know what earlier leaders have written.
     async fn ensure_first_entry(&self, first_entry: &Bytes) -> Result<(), String> {
         let Self { group, bootstrap, .. } = self;
         while group.is_leader() {
@@ -356,8 +357,8 @@ impl Bootstrapper {
         Ok(())
     }
 
-    /// Looks for data from the start of the log. It is within the first few entries, or there is
-    /// none; a truncated log had data.
+    /// Whether a committed entry has data. The search is short, because the first data is within
+    /// the first few entries. A truncated log counts as having data.
     async fn holds_data(&self) -> Result<bool, String> {
         let Some(committed) = self.group.committed() else { return Ok(false) };
         if self.store.state().purged.is_some() {

@@ -1,4 +1,5 @@
-//! Whether an entry is chosen, judged from what the voters have flushed.
+//! Whether an entry is *chosen*, which means that every later leader will have it, judged from what
+//! the voters have flushed.
 //!
 //! A leader counts the voters that have flushed an entry, and then tells its followers. Followers
 //! that hear from the voters themselves know it sooner: [`chosen`] counts the same facts.
@@ -13,17 +14,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a log node has on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flushed {
-    /// The vote under which it has written last.
+    /// The vote under which the node has last written.
     #[serde(with = "form")]
     pub vote: Vote,
-    /// The last entry that it has written under this vote.
+    /// The last entry that the node has flushed under `vote`.
     #[serde(with = "form")]
     pub last: Option<LogId>,
 }
 
 impl Flushed {
-    /// The newest entry of the leader itself that this node holds. Up to it, the log of this node
-    /// is the leader's. Entries of earlier leaders prove nothing: a later leader may not have them.
+    /// The last flushed index, if the node follows the leader of `vote`, and that leader has itself
+    /// proposed the entry. The node's log then equals the leader's up to that index. Entries of
+    /// earlier leaders prove nothing, because a later leader may lack them.
     pub(super) fn of_leader(&self, vote: &Vote) -> Option<u64> {
         let last = self.last.filter(|last| last.committed_leader_id() == &vote.leader_id)?;
         (self.vote == *vote && vote.committed).then_some(last.index)
@@ -34,8 +36,8 @@ impl Flushed {
 /// of voters while they change, has flushed it under the vote that `me` follows. `voters` are in
 /// force from the entry `since` on, and at the last entry of `me`.
 ///
-/// The leader must be among those that report, since only such leaders include entries in
-/// linearizable reads that others have acknowledged.
+/// The leader must be among the nodes that have reported, because only a leader that reports makes
+/// linearizable reads wait for entries that other nodes have acknowledged.
 pub fn chosen(
     me: u64,
     flushed: &BTreeMap<u64, Flushed>,
@@ -52,7 +54,7 @@ pub fn chosen(
         let last_of_majority = if is_planted(Bug::AckBeforeQuorum) { 0 } else { set.len() / 2 };
         newest = newest.min((*indexes.get(last_of_majority)?)?);
     }
-    // Before, other voters were in force.
+    // Entries before `since` had other voters, so this count says nothing about them.
     (newest >= since && !voters.is_empty()).then_some(newest)
 }
 

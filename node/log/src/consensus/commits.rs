@@ -27,14 +27,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The pause before a member is told again that did not listen.
+/// The pause before reports to a member are tried again, after a failure or while the member is too
+/// near to need them.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly
-/// later.
+/// A member with a shorter round trip than this gets no reports, because the leader's commit index
+/// reaches it hardly later.
 const ROUND_TRIP_MIN: Duration = Duration::from_millis(2);
 
-/// See the top of this file.
+/// This node's commit index, and the reports from which it is computed.
 pub(crate) struct Commits {
     group: Group,
     store: LogStore,
@@ -49,11 +50,12 @@ struct Reports {
     released: Option<Released>,
 }
 
-/// What the statements of a leader with local reads say. Such a leader sends no other reports.
+/// What a leader with local reads has flushed and released, according to its statements. Such a
+/// leader sends no separate [`Flushed`] reports.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Released {
     pub flushed: Flushed,
-    /// The newest entry whose time has come, although it may not be committed.
+    /// The newest entry whose release time has passed. The entry may not be committed yet.
     pub may_release: Option<u64>,
     /// The newest entry that the leader has released.
     pub by_leader: Option<u64>,
@@ -86,14 +88,15 @@ impl Commits {
         true
     }
 
-    /// A log node reports what it has flushed.
+    /// Records what a log node has flushed, and raises the commit index if that allows it.
     pub fn hear(&self, node: u64, report: Flushed) {
         let mut reports = self.reports();
         reports.flushed.insert(node, report);
         self.recompute(reports);
     }
 
-    /// The statements of the leader have said more, or the time of an entry has come.
+    /// Records the state of a leader with local reads, and raises the commit index if that allows
+    /// it. Called for each statement, and when the release time of an entry has come.
     pub fn hear_leader(&self, released: Released) {
         let mut reports = self.reports();
         if reports.released.replace(released) != Some(released) {
@@ -145,7 +148,7 @@ impl Commits {
     }
 }
 
-/// Follows what this node flushes, and what the leader reports as committed.
+/// Raises the commit index as this node flushes entries, and as the leader reports commits.
 pub(crate) async fn follow(commits: Arc<Commits>) {
     let raft = &commits.group.raft;
     let mut flushed = raft.watch_log_progress();
@@ -192,8 +195,8 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     }
 }
 
-/// Tells the other members what this node flushes, as long as it votes. The leader hears it from
-/// openraft.
+/// Reports what this node flushes to the other members, as long as it is a voter. The leader is
+/// skipped, because it learns the same from openraft.
 pub(crate) async fn report_flushes(group: Group, network: Network) {
     let mut changes = group.changes();
     let mut reporters: BTreeMap<u64, Task> = BTreeMap::new();
@@ -252,7 +255,8 @@ async fn report_on_one_stream(
             group.env.sleep(RETRY_AFTER).await;
             continue;
         }
-        // A member that has restarted would release held entries on the report of their leader.
+        // A leader with local reads reports its flushes only in statements. On a plain report, a
+        // member that has restarted would release entries that are still held.
         let is_stated =
             |vote: &Vote| group.options.local_reads && vote.leader_id.node_id == group.id();
         if let Some(point) = flushed.get().filter(|point| !is_stated(&point.vote)) {

@@ -1,21 +1,22 @@
-//! What proves that this node leads although openraft has not counted it: the votes that have
-//! elected it, and answers to heartbeats that came late.
+//! Answers that confirm this node as leader, although openraft has not counted them: the votes that
+//! have elected it, and answers to heartbeats that arrived after openraft's timeout.
 
 use crate::types::Vote;
 use std::collections::BTreeMap;
 
-/// See the top of this file.
+/// The unused confirmations whose requests were sent after the last linearizable read began.
 #[derive(Default)]
 pub struct Confirmations {
-    /// By Raft id, the leader that each voter follows.
+    /// The vote that each voter has confirmed, by Raft id.
     pub votes: BTreeMap<u64, Vote>,
-    /// The number of linearizable reads. An answer that was asked for before the last of them
-    /// proves nothing to it.
+    /// The number of linearizable reads so far. The answer to a request from before a read proves
+    /// nothing to that read.
     pub read_count: u64,
 }
 
 impl Confirmations {
-    /// A voter follows the leader of this vote. It was asked after so many `reads`.
+    /// Records that a voter follows the leader of `vote`. `read_count` is the count at the time of
+    /// the request, and the answer is ignored if a read has begun since.
     pub fn add(&mut self, voter: u64, vote: Vote, read_count: u64) {
         if self.read_count == read_count {
             self.votes.insert(voter, vote);

@@ -2,8 +2,9 @@
 //! that each receives.
 //!
 //! An append or a linearizable read takes a round trip to the leader, and no less than the leader
-//! needs to reach a majority. The leader adds that up for the last minute, with each voter in its
-//! place. [`super::leader_placement`] moves it if no datacenter is preferred.
+//! needs to reach a majority. From the requests of the last minute, the leader computes the mean
+//! latency that each voter would give as leader. If the topology prefers no datacenter,
+//! [`super::leader_placement`] moves the leader to a much better one.
 
 use super::group::Group;
 use super::messages::{HeartbeatBody, encode};
@@ -24,15 +25,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
-/// So many samples span a minute.
+/// The number of samples that are kept. The first and the last are a minute apart.
 const SAMPLES: usize = 7;
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// With fewer requests in that time, the place of the leader does not matter.
+/// With fewer requests than this in a minute, the leader is not moved.
 const REQUESTS_MIN: u64 = 30;
 /// A move must save a fifth of the time, so that noise and an even load do not move the leader
 /// back.
 const SAVED_ONE_IN: u32 = 5;
-/// A move must also save more than the jitter between machines of one site.
+/// A move must also save at least this time, which exceeds the jitter within one datacenter.
 const SAVED_MIN: Duration = Duration::from_millis(2);
 
 /// Counts the appends and linearizable reads that clients send to this node.
@@ -56,7 +57,7 @@ impl Requests {
 /// What a log node reports to the leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Demand {
-    /// Since its start.
+    /// The appends and linearizable reads that the node has received since its start.
     requests: u64,
     round_trips: Vec<RoundTrip>,
 }
@@ -65,12 +66,13 @@ pub struct Demand {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BetterDatacenter {
     pub datacenter: Name,
-    /// The mean time of a request with the leader there.
+    /// The mean latency of a request with the leader in `datacenter`.
     pub there: Duration,
+    /// The mean latency of a request with the current leader.
     pub here: Duration,
 }
 
-/// The newest conclusion of this leader.
+/// The datacenter to which this leader should move by the latest samples, if there is one.
 pub(crate) type Demands = Watched<Option<BetterDatacenter>>;
 
 /// The reports of the members that have answered at one time.
@@ -184,7 +186,8 @@ fn better_datacenter(
     is_worth_it.then(|| BetterDatacenter { datacenter: datacenter.clone(), there, here })
 }
 
-/// The shortest one that either node has reported: queues come and go, and distances stay.
+/// The shortest round trip between two nodes that either has reported. The minimum leaves out
+/// passing queues, and so measures the distance.
 fn round_trip(samples: &[Sample], one: &Name, other: &Name) -> Option<Duration> {
     if one == other {
         return Some(Duration::ZERO);

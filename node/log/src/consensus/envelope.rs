@@ -7,7 +7,7 @@ use beam_wire::identity::Identity;
 use beam_wire::ids::{Epoch, Name};
 use beam_wire::message::raft::Envelope;
 
-/// The node that received a Raft message: what the message is checked against.
+/// The identity and the membership of the receiving node, against which a Raft message is checked.
 pub(super) struct Receiver<'a> {
     pub cluster: &'a Name,
     pub node: &'a Name,

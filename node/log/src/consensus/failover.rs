@@ -1,4 +1,4 @@
-//! Succession: once a majority of the voters misses the leader, they agree on the next one without
+//! Fail-over: once a majority of the voters misses the leader, they agree on its successor without
 //! waiting for an election timeout.
 //!
 //! An election timeout must be long, since a single voter that misses the leader would start an
@@ -8,10 +8,10 @@
 //! the voters need not wait until the lease of the old leader ends.
 //!
 //! A voter also misses a leader whose keepalives say that it no longer hears this voter, or no
-//! majority ([`super::heartbeat`]).
+//! longer hears a majority ([`super::keepalives`]).
 //!
-//! Nothing depends on this agreement. If the voters don't come to one, or their successor isn't
-//! elected, the election timeout does its work ([`super::election`]).
+//! The agreement only saves time. If the voters don't reach one, or their successor isn't elected,
+//! an ordinary election follows ([`super::election`]).
 
 use super::group::Group;
 use super::leader_placement::abstains;
@@ -32,18 +32,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// If a timer fires this much too late, the machine was busy, and messages of the leader may be
-/// waiting.
+/// If the timer for a silent leader fires later than this, the machine was busy, and the leader's
+/// messages may be unread. The voter then waits for one more keepalive.
 const TIMER_DELAY_MAX: Duration = Duration::from_millis(10);
-/// For this many keepalives, a report counts. It is repeated as long as the leader is missed.
+/// The number of keepalive intervals for which a report counts. A voter repeats its report as long
+/// as it misses the leader.
 const REPORT_LASTS_KEEPALIVES: u32 = 5;
-/// After this many leases, the leader is left to elections.
+/// Once the leader has been silent for this many leases, a voter stops reporting, and relies on
+/// ordinary elections.
 const GIVE_UP_AFTER_LEASES: u32 = 4;
 
-/// A voter no longer hears the leader.
+/// A voter's report that it misses the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Missed {
-    /// The vote of that leader.
+    /// The vote of the leader that is missed.
     #[serde(with = "form")]
     pub vote: Vote,
     /// The last entry of the voter's log.
@@ -53,7 +55,7 @@ pub struct Missed {
     pub may_lead: bool,
 }
 
-/// See the top of this file.
+/// Collects the reports of voters that miss the leader, and starts the election of a successor.
 pub(crate) struct Failover {
     group: Group,
     network: Network,
@@ -88,7 +90,9 @@ impl Failover {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A voter misses the leader.
+    /// Records the report of a voter, which may be this node. If a majority now misses the leader,
+    /// this node forwards proposals to the successor, or stands for election if it is the
+    /// successor.
     pub fn hear(&self, voter: u64, report: Missed) {
         let now = self.group.env.now();
         let until = now + self.group.options.keepalive * REPORT_LASTS_KEEPALIVES;
@@ -123,7 +127,8 @@ impl Failover {
             let store = self.store.clone();
             self.network.set_failover(true);
             let stand = async move {
-                // Its vote would wait for that anyway, while the timer of the election ran.
+                // Saving the vote would wait for the promises anyway, but the election's timer
+                // would be running meanwhile.
                 store.end_promises(own.vote).await;
                 let transfer = TransferLeaderRequest::new(own.vote, chosen, own.last);
                 if let Err(e) = clock.scope(raft.handle_transfer_leader(transfer)).await {
@@ -134,16 +139,16 @@ impl Failover {
         }
     }
 
-    /// A keepalive has arrived from the leader of this vote. If the way back to it is cut, the
-    /// other voters are told.
+    /// Reports the leader of `vote` as missed if its keepalives show that the way back to it is
+    /// cut. Called for each keepalive.
     pub fn report_if_unheard(&self, vote: Vote) {
         if self.leadership.hearing() == Hearing::Cut && self.followed() == Some(vote) {
             self.report(vote);
         }
     }
 
-    /// How long the leader may be silent before it is missed: four keepalives and a half, or longer
-    /// if it has lately paused for longer.
+    /// How long the leader may be silent before it is missed: 4.5 keepalive intervals, or 1.5 times
+    /// the longest recent pause if that is longer, but at most a lease.
     fn silence_limit(&self) -> Duration {
         let options = &self.group.options;
         let pause = self.leadership.longest_pause();
@@ -159,7 +164,7 @@ impl Failover {
         self.group.is_voter().then_some(vote)
     }
 
-    /// Tells all other voters that this one misses the leader.
+    /// Reports to the other voters, except the leader, that this node misses the leader.
     fn report(&self, vote: Vote) {
         let may_lead = !abstains(&self.group, &self.store, &self.leadership)
             && self.superseded.check().is_ok()
@@ -186,7 +191,7 @@ impl Failover {
     }
 }
 
-/// Watches the leader.
+/// Watches the leader, and reports it as missed in each keepalive interval while it is silent.
 pub(crate) async fn run(failover: Arc<Failover>) {
     let Failover { group, leadership, .. } = &*failover;
     let Group { env, options, .. } = group;
@@ -213,9 +218,9 @@ pub(crate) async fn run(failover: Arc<Failover>) {
     }
 }
 
-/// The next leader: of those that miss the present one and may lead, the voter with the newest log.
-/// Of equal logs, that of a witness comes last. None unless those that would vote for it are a
-/// majority of each set of voters.
+/// Chooses the successor: the voter with the newest log among those that miss the leader and may
+/// lead. Among equal logs, a witness comes last. Returns `None` unless a majority of each set of
+/// voters would vote for that successor.
 fn successor(
     missed: &BTreeMap<u64, &Missed>,
     voters: &[BTreeSet<u64>],
@@ -254,7 +259,7 @@ mod tests {
         let keepalive = Timers::default().keepalive.as_secs_f64() * 1000.0;
         let silence_limit = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
         let mut random = StdRng::seed_from_u64(1);
-        // When each voter misses the leader, and its reports count.
+        // For each voter, the periods in which its reports count.
         let mut missed = [Vec::new(), Vec::new()];
         for voter in &mut missed {
             let mut last = 0.0;

@@ -1,4 +1,4 @@
-//! Where a proposal was committed first.
+//! Finds the index at which a proposal was first committed.
 //!
 //! A log node proposes again what a leader has left undecided, under the same origin. If both
 //! copies commit, its client must learn the index of the first: a transaction takes effect there.
@@ -7,15 +7,15 @@
 use beam_wire::ids::{LogIndex, Origin};
 use std::collections::{BTreeMap, VecDeque};
 
-/// An origin is remembered for this many entries, in 4 MiB. A proposal is given up after 5 s, in
-/// which a log commits fewer.
+/// The number of entries for which an origin is remembered, which takes 4 MiB. A proposal is given
+/// up after 5 s, and a log commits fewer entries than this in that time.
 const ENTRIES_REMEMBERED: u64 = 1 << 18;
 
-/// See the top of this file.
+/// The origins of the newest committed entries, each with the index of its first copy.
 #[derive(Debug, Default)]
 pub struct FirstCopies {
-    /// By the random number of a log node's start: sequence numbers with their indexes, in the
-    /// order of the numbers.
+    /// Sequence numbers with their indexes, sorted by sequence number. The key is the random number
+    /// that the proposing log node drew at its start.
     by_boot: BTreeMap<u64, VecDeque<(u64, LogIndex)>>,
 }
 

@@ -1,5 +1,5 @@
-//! What a voter knows against its own leadership: links that have failed it as leader, and a disk
-//! that hangs again and again.
+//! A voter's reasons not to lead: links that were too slow when it led, and a disk that hangs again
+//! and again.
 //!
 //! Other nodes cannot see either. So the voter itself stays out of elections, and declines when a
 //! leader wants to hand over to it.
@@ -10,15 +10,17 @@ use beam_wire::{Complaint, Name, Problem};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// See the top of this file.
+/// The faults of this node's links and disk that keep it from leading.
 #[derive(Debug, Default)]
 pub(crate) struct Fitness {
-    /// Set from a step down until a probe of that size passes.
+    /// The links for which this node has stepped down. Cleared when a probe of the same size
+    /// passes, or when the node leads anyway.
     pub slow_links: Option<SlowLinks>,
-    /// What this leader reports while its entries do not commit.
+    /// The warning for the status while this leader's entries do not commit.
     pub stall_warning: Option<String>,
-    /// Until then, it has not passed the examination of a stalled leader. It may share that
-    /// leader's links, and have the newest log.
+    /// This voter does not stand for election before this time, because its link probe for a
+    /// stalled leader is running or has failed. It may use the same links as that leader, and with
+    /// the newest log it could win, and stall, too.
     pub abstain_until: Option<Instant>,
     disk_hangs: Penalty,
     last_hang: Option<Instant>,
@@ -32,7 +34,7 @@ pub(crate) struct SlowLinks {
 }
 
 impl Fitness {
-    /// The disk has begun to hang.
+    /// Records that the disk has begun to hang.
     pub fn note_hang(&mut self, now: Instant) {
         self.disk_hangs.record(now);
         self.last_hang = Some(now);
@@ -43,15 +45,16 @@ impl Fitness {
         self.slow_links.is_some() || self.abstain_until.is_some_and(|until| now < until)
     }
 
-    /// Whether leadership may return to this voter. After its first hang it waits for `stable_for`,
-    /// and then for longer each time.
+    /// Whether leadership may be transferred to this voter. The voter must have no slow links. It
+    /// also waits for `stable_for` after the first hang of its disk, and longer after each further
+    /// one.
     pub fn may_take_over(&self, now: Instant, stable_for: Duration) -> bool {
         let has_waited =
             self.last_hang.is_none_or(|at| now >= at + self.disk_hangs.wait(now, stable_for));
         has_waited && self.slow_links.is_none()
     }
 
-    /// What the operator must know.
+    /// The warning for the status, if this node has stepped down for slow links, or is stalled.
     pub fn warning(&self) -> Option<Complaint> {
         let stepped_down = |SlowLinks { to, probe_bytes }: &SlowLinks| {
             format!(

@@ -24,9 +24,10 @@ pub(crate) struct Group {
     pub options: Arc<LogOptions>,
     pub raft: Raft<LogTypes, Machine>,
     pub clock: RaftClock,
-    /// The heartbeat that the timers would have without queues on the links, if they follow those.
+    /// The heartbeat interval that fits the distances alone, without the extra time for queues on
+    /// the links. `None` until [`super::tuning`] sets it, and always if the topology sets a timer.
     pub usual_heartbeat: Arc<Watched<Option<Duration>>>,
-    /// The entries that this node holds as a leader.
+    /// The entries that this node, as a leader with local reads, must not release yet.
     pub hold: Arc<Hold>,
     /// See [`Group::committed`].
     pub committed: watch::Receiver<Option<LogId>>,
@@ -83,13 +84,13 @@ impl Group {
         metrics.membership_config.membership().voter_ids().any(|id| id == metrics.id)
     }
 
-    /// The newest entry up to which this node's own entries are known to be committed ones.
+    /// The newest entry in this node's store that is known to be committed.
     pub fn committed(&self) -> Option<LogId> {
         *self.committed.borrow()
     }
 
-    /// The names of all voters. Before the cluster is initialized: of the log nodes in the
-    /// topology.
+    /// The names of all voters. Before the cluster is initialized, these are the log nodes of the
+    /// topology that will be its first voters.
     pub fn voter_names(&self) -> Vec<Name> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -117,7 +118,7 @@ impl Group {
         voters.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect()
     }
 
-    /// The newest entry that each follower of this leader is known to have.
+    /// The match indexes of this leader: the newest index that each member is known to have.
     pub fn matched(&self) -> Vec<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -163,7 +164,7 @@ impl Group {
     }
 }
 
-/// `a, b, c`
+/// Joins node names for a message, as in `a, b, c`.
 pub(crate) fn names<'a>(nodes: impl IntoIterator<Item = &'a Name>) -> String {
     nodes.into_iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }

@@ -9,7 +9,8 @@ use openraft::metrics::RaftServerMetrics;
 
 type Metrics = RaftServerMetrics<LogTypes>;
 
-/// See the top of this file.
+/// A subscription to openraft's server metrics that ignores the time of the last contact with the
+/// leader.
 pub(crate) struct GroupChanges {
     metrics: Watch<Metrics>,
     seen: Metrics,
@@ -23,7 +24,8 @@ impl GroupChanges {
         GroupChanges { seen: read(&mut metrics), metrics }
     }
 
-    /// The state of the group. Only what happens from now on is a change.
+    /// Returns the state of the group, and marks it as seen, so that `changed` waits for a later
+    /// change.
     pub fn current(&mut self) -> &Metrics {
         self.seen = read(&mut self.metrics);
         &self.seen

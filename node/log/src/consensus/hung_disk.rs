@@ -7,9 +7,9 @@
 //!   while too many entries wait ([`LogStore::is_behind`]);
 //! - the node stands for no election, and answers no heartbeat, so that no leader takes it for
 //!   healthy;
-//! - once openraft waits for the disk, as for the vote for the next leader, it learns nothing more:
-//!   an old leader believes that it still leads. This task then silences it, and [turns its clients
-//!   away](crate::outage).
+//! - once openraft itself waits for the disk, for example to save its vote for the next leader, it
+//!   processes no messages, so an old leader believes that it still leads. This task then silences
+//!   that leader, and [turns its clients away](crate::outage).
 
 use super::group::Group;
 use super::leadership::Leadership;
@@ -18,7 +18,8 @@ use crate::storage::store::LogStore;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the disk is looked at. Clients of an old leader wait this much longer for the new one.
+/// How often the disk is checked. Clients of an old leader wait up to this much longer for the new
+/// one.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(
@@ -46,7 +47,7 @@ pub(crate) async fn run(
     }
 }
 
-/// What the operator must know, if the disk hangs.
+/// The warning for the status and the log output, if the disk hangs.
 pub(crate) fn warning(store: &LogStore) -> Option<String> {
     let seconds = store.busy_for().as_secs();
     store.hangs().then(|| {

@@ -2,12 +2,12 @@
 //! their own. No answer is awaited, so the round trip does not delay the detection of a dead
 //! leader.
 //!
-//! A lost packet holds up its stream for more than a round trip. So the messages take turns on
+//! A lost packet holds up its stream for more than a round trip. So the keepalives rotate over
 //! several streams.
 //!
-//! A cut may stop packets in one direction only. Keepalives then say that the leader no longer
-//! hears the member, or no majority ([`super::answers`]), and the member acts as if it heard no
-//! leader.
+//! A link may fail in one direction only. Keepalives then say that the leader no longer hears the
+//! member, or no longer hears a majority ([`super::acks`]), and the member acts as if the leader
+//! were silent.
 
 use super::acks::Acks;
 use super::group::Group;
@@ -27,10 +27,10 @@ use openraft::ServerState;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The streams to each member.
+/// The number of keepalive streams to each member.
 const STREAMS: usize = 5;
 
-/// The content of a keepalive while the leader does not hear the member, or no majority. Other
+/// The content of a keepalive while the leader does not hear both the member and a majority. Other
 /// keepalives are empty.
 pub(super) const UNHEARD: &[u8] = &[1];
 
@@ -67,7 +67,7 @@ pub(crate) async fn run(keepalives: Keepalives) {
             *keepalives.leadership.acks() = Acks::default();
         }
         keepalives.leadership.acks().set_voters(group.id(), voters);
-        // At once after an election: openraft would wait for the interval of its heartbeats.
+        // Send a heartbeat at once after an election. openraft would wait for a whole interval.
         if is_elected && group.raft.trigger().heartbeat().await.is_err() {
             return;
         }
@@ -112,7 +112,7 @@ impl Keepalives {
         loop {
             for call in &mut calls {
                 env.sleep_until(next).await;
-                // Turns that were missed are not made up for.
+                // After a delay, skip the keepalives that are overdue.
                 while next <= env.now() {
                     next += every;
                 }
@@ -125,8 +125,8 @@ impl Keepalives {
         }
     }
 
-    /// Notes whether a member has answered since its last keepalive, and returns the content of the
-    /// next one.
+    /// Records whether a member has acknowledged a packet since its last keepalive, and returns the
+    /// content of the next one.
     fn content(&self, id: u64, has_acknowledged: bool) -> Bytes {
         let now = self.group.env.now();
         let mut acks = self.leadership.acks();

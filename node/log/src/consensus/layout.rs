@@ -8,23 +8,23 @@ use beam_wire::topology::{Node, SPARE_AFTER};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// See the top of this file.
+/// The parts of the topology that concern the log, at one moment.
 #[derive(Default)]
 pub(crate) struct Layout {
-    /// The log nodes, in the order of the file.
+    /// The log nodes, in the order of the topology file.
     pub log_nodes: Vec<LogNode>,
     /// The view nodes: no new log begins while one of them has data.
     pub views: Vec<Name>,
     /// The datacenter where the leader should be.
     pub preferred: Option<Name>,
-    /// The datacenters whose voters hand leadership on.
+    /// The datacenters whose voters transfer leadership away as soon as they are elected.
     pub witnesses: BTreeSet<Name>,
     /// The datacenters whose log nodes never vote.
     pub read_regions: BTreeSet<Name>,
     /// The log nodes that join as learners.
     pub spares: BTreeSet<Name>,
-    /// For how long a voter may be silent before a learner of its datacenter replaces it; for ever
-    /// if none.
+    /// How long a voter may be silent before a learner of its datacenter replaces it. With `None`,
+    /// no voter is replaced.
     pub spare_after: Option<Duration>,
 }
 

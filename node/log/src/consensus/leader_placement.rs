@@ -1,15 +1,15 @@
 //! Leader placement: the leader is in the datacenter that the topology prefers while that is
 //! healthy, and never in a drained one, in a witness, or on a full or damaged disk, while another
-//! voter can lead. If the topology prefers none, the place where it [serves best](super::demand)
-//! counts as preferred.
+//! voter can lead. If the topology prefers none, the datacenter where the leader [serves
+//! best](super::demand) counts as preferred.
 //!
 //! The voter of a witness stands for election like any other, and then hands over: it may be the
 //! only one that has the last entries of a leader that was lost.
 //!
-//! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that
-//! has caught up, and accepts no proposals until that voter leads. A voter that was lost as leader
-//! again and again must be healthy for longer before leadership returns to it
-//! ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
+//! Leadership moves by [transfer](super::transfer), not by election: the old leader chooses a voter
+//! that has caught up, and accepts no proposals until that voter leads. A voter that was lost as
+//! leader again and again must be healthy for longer before leadership returns to it
+//! ([`super::penalty`]). The voter must also agree, after a [probe](super::link_probe) of its
 //! links.
 
 use super::demand::{BetterDatacenter, Demands};
@@ -46,7 +46,7 @@ const ABSTAIN_LEASES: u32 = 10;
 struct Voter {
     id: u64,
     datacenter: Name,
-    /// The voter answers steadily, and [counts](check_member).
+    /// Whether the voter answers steadily, and passes [`check_member`].
     healthy: bool,
 }
 
@@ -70,14 +70,15 @@ struct Rules<'a> {
 }
 
 impl Rules<'_> {
-    /// Whether any other place is better than this one.
+    /// Whether the leader must hand over to any suitable voter, even outside the preferred
+    /// datacenter.
     fn must_leave(&self) -> bool {
         self.has_disk_problem
             || self.drained.contains(self.here)
             || self.witnesses.contains(self.here)
     }
 
-    /// Why the leader moves, if it does.
+    /// The reason for a move, for the record of repairs.
     fn reason(&self, better: Option<&BetterDatacenter>) -> String {
         match better {
             _ if self.has_disk_problem => "its disk is full, hangs, or is damaged".into(),
@@ -176,7 +177,7 @@ impl LeaderPlacement {
                 self.demands.update(|better| *better = None);
                 continue;
             }
-            // Even a drained datacenter is a better place than a disk that hangs: see
+            // A leader in a drained datacenter is still better than one whose disk hangs: see
             // `super::hung_disk`.
             let drained = if store.hangs() {
                 BTreeSet::new()
@@ -222,8 +223,9 @@ impl LeaderPlacement {
         }
     }
 
-    /// A pause does not keep a leader where it cannot work, nor from the datacenter that the
-    /// topology prefers, so this is only recorded.
+    /// Records a mandatory move as a repair, without asking for permission. A pause of repairs must
+    /// neither keep a leader where it cannot work, nor keep it from the datacenter that the
+    /// topology prefers.
     fn record_move(&self, to: u64, reason: &str) {
         let Group { env, options, .. } = &self.group;
         let Some(voter) = self.group.other_voters().remove(&to) else { return };
@@ -248,7 +250,8 @@ impl LeaderPlacement {
         matches!(answer, Ok(true)) && self.group.is_leader()
     }
 
-    /// Whether a move is permitted, and this node still leads.
+    /// Asks for permission to make an optional move, which counts as a repair. Returns whether it
+    /// is granted and this node still leads.
     async fn begin_move(&self, id: u64, reason: &str) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
         let me = &self.group.options.node;

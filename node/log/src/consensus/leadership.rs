@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// See the top of this file.
+/// The state that the tasks which watch, silence and move the leader have in common.
 pub(crate) struct Leadership {
     env: Env,
     started: Instant,
@@ -22,12 +22,12 @@ pub(crate) struct Leadership {
     heard: watch::Sender<Option<Instant>>,
     pauses: Mutex<Pauses>,
     acks: Mutex<Acks>,
-    /// Since when this node leads.
     leading_since: Mutex<Option<Instant>>,
+    /// Whether this leader is silent because it has [lost its quorum](super::step_down).
     quorum_lost: AtomicBool,
     /// Whether openraft waits for a disk that hangs.
     disk_stuck: AtomicBool,
-    /// Whether it has stepped down for a [stall](super::stall).
+    /// Whether this leader is silent because its links are [too slow](super::stall).
     links_slow: AtomicBool,
     /// Whether a follower has reported that its proposals get no answer.
     stall_reported: AtomicBool,
@@ -35,7 +35,8 @@ pub(crate) struct Leadership {
 }
 
 impl Leadership {
-    /// `pause_max` is how long a leader may be silent in any case.
+    /// `pause_max` is the lease: a longer silence replaces a leader in any case, and does not count
+    /// as a pause.
     pub fn new(env: Env, pause_max: Duration) -> Self {
         let started = env.now();
         let pauses = Mutex::new(Pauses::new(started, pause_max));
@@ -54,20 +55,20 @@ impl Leadership {
         }
     }
 
-    /// Changes for how long a leader may be silent in any case.
+    /// Sets the longest silence that counts as a pause, after the lease has changed.
     pub fn set_pause_max(&self, pause_max: Duration) {
         self.pauses().max = pause_max;
     }
 
-    /// A message has just arrived from the leader of this vote.
+    /// Records that a message has just arrived from the leader of `vote`.
     pub fn heard_leader(&self, vote: &Vote) {
         let now = self.env.now();
         self.pauses().record_message(vote, now);
         self.heard.send_replace(Some(now));
     }
 
-    /// A keepalive has just arrived from the leader of this vote, which says whether that hears
-    /// this node and a majority.
+    /// Records that a keepalive has just arrived from the leader of `vote`. `is_heard` is whether
+    /// that leader hears this node and a majority.
     pub fn heard_keepalive(&self, vote: &Vote, is_heard: bool) {
         self.heard_leader(vote);
         self.pauses().set_heard(vote, is_heard, self.env.now());
@@ -123,8 +124,8 @@ impl Leadership {
         self.leading_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`],
-    /// [`super::hung_disk`] and [`super::stall`].
+    /// Whether this leader has fallen silent so that the others replace it, for any of three
+    /// reasons: [`super::step_down`], [`super::hung_disk`] or [`super::stall`].
     pub fn has_stepped_down(&self) -> bool {
         [&self.quorum_lost, &self.disk_stuck, &self.links_slow]
             .iter()
@@ -135,12 +136,12 @@ impl Leadership {
         self.links_slow.store(links_slow, Ordering::Relaxed);
     }
 
-    /// A follower's proposals get no answer.
+    /// Records a follower's report that its proposals get no answer.
     pub fn record_stall_report(&self) {
         self.stall_reported.store(true, Ordering::Relaxed);
     }
 
-    /// Whether that was reported since the last call.
+    /// Whether a follower has reported unanswered proposals since the last call.
     pub fn take_stall_report(&self) -> bool {
         self.stall_reported.swap(false, Ordering::Relaxed)
     }

@@ -26,22 +26,24 @@ use std::time::Duration;
 pub(super) const BYTES_MIN: u32 = 16 << 10;
 /// The largest probe. A link that carries it in time has about 100 Mbit/s.
 pub(super) const BYTES_MAX: u32 = 16 << 20;
-/// A probe must end within this time and [`ROUND_TRIPS`], in which the window of a connection
-/// opens.
+/// The time limit of a probe is this time plus [`ROUND_TRIPS`] round trips, which the congestion
+/// window of a connection needs to open.
 const WITHIN: Duration = Duration::from_secs(1);
 const ROUND_TRIPS: u32 = 4;
-/// The queue of a sick link must not prolong its own probe.
+/// The longest round trip that counts for the time limit, so that the queue of a degraded link
+/// cannot give its own probe more time.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(200);
 
 static PADDING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
 
-/// A leader asks a voter whether it would be a sound leader.
+/// The reason for which a leader asks a voter whether it is fit to lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FitnessCheck {
-    /// The leader commits nothing. Probes of this size must pass to a majority without it.
+    /// The leader is stalled. The voter is fit if probes of `bytes` pass to a majority that does
+    /// not include the leader.
     ReplaceStalledLeader { bytes: u32 },
-    /// The leader is about to hand over to the voter, for no other reason than its preferred
-    /// datacenter.
+    /// The leader could stay, but is about to hand over because the voter's datacenter is
+    /// preferred.
     BeforeTransfer,
 }
 
@@ -50,8 +52,8 @@ pub(super) fn time_limit(group: &Group) -> Duration {
     WITHIN + group.timers().heartbeat.min(ROUND_TRIP_MAX) * ROUND_TRIPS
 }
 
-/// Probes the links to the other voters, except for one, until a majority has passed. Otherwise
-/// returns those that have failed.
+/// Probes the links to all other voters but `except`, until a majority has passed, this node
+/// included. If no majority passes, the error names the voters that have not passed.
 pub(super) async fn reaches_majority(
     group: &Group,
     network: &Network,
@@ -102,7 +104,7 @@ async fn probe(network: &Network, id: u64, node: &Name, bytes: u32) -> Result<()
     sent
 }
 
-/// Serves a probe.
+/// Reads the padding of a probe to its end, and answers with padding.
 pub(super) async fn serve(mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
     while call.item().await?.is_some() {}
     call.reply(&padding()).await
@@ -112,7 +114,7 @@ fn padding() -> RaftBytes {
     RaftBytes(Bytes::from_static(&PADDING))
 }
 
-/// Asks a voter whether it would be a sound leader.
+/// Asks a voter to probe its links, and returns whether the voter is fit to lead.
 pub(super) async fn check_fitness(
     group: &Group,
     network: &Network,

@@ -88,7 +88,7 @@ impl Machine {
                 // The log nodes that are left may all be in datacenters that the old epoch had
                 // drained.
                 self.state.course.drained.clear();
-                // Applied again after a restart or a snapshot.
+                // After a restart or a snapshot, this entry may be applied a second time.
                 if self.state.course.epochs.last().is_none_or(|last| last.epoch < *epoch) {
                     self.state.course.epochs.push(EpochStart { epoch: *epoch, kept: *kept });
                 }
@@ -169,7 +169,8 @@ impl RaftStateMachine<LogTypes> for Machine {
         Builder { store: self.store.clone(), state: self.state.clone(), built: self.built.clone() }
     }
 
-    /// The entries of this node are before the snapshot, and openraft will purge them.
+    /// Replaces the state with that of a snapshot. This node's entries all precede the snapshot,
+    /// and openraft will purge them.
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,
@@ -214,9 +215,9 @@ pub struct Builder {
 impl RaftSnapshotBuilder<LogTypes> for Builder {
     type SnapshotData = SnapshotData;
 
-    /// A snapshot of the truncation point, not of the last applied entry, so that a member that
-    /// starts from it is sent all entries that are kept. It is of the last entry only if the log
-    /// was never truncated.
+    /// Builds a snapshot at the truncation point, so that a member that starts from it is sent all
+    /// entries that are kept. Only a log that was never truncated gets a snapshot at the last
+    /// applied entry.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let truncated = self
             .state
@@ -229,8 +230,8 @@ impl RaftSnapshotBuilder<LogTypes> for Builder {
             meta,
             snapshot: SnapshotData { epoch: self.store.epoch(), course: self.state.course.clone() },
         };
-        // Otherwise this state does not know the members at that entry, as when a snapshot was
-        // installed meanwhile.
+        // Do not keep the snapshot if the log is purged beyond this state, as when another snapshot
+        // was installed meanwhile. This state does not know the members at that entry.
         if self.state.applied >= self.store.state().purged {
             *self.built.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot.clone());
         }

@@ -20,12 +20,12 @@ use openraft::raft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The body of a message between log nodes.
+/// Encodes the body of a message between log nodes.
 pub fn encode<M: Serialize>(message: &M) -> RaftBytes {
     RaftBytes(codec::encode(message).into())
 }
 
-/// A type of openraft, and the type of ours that stands for it on the network.
+/// Converts a type of openraft to and from `Sent`, our own type that represents it on the network.
 pub trait Form: Sized {
     type Sent: Serialize + DeserializeOwned;
 
@@ -61,32 +61,36 @@ pub mod form {
 pub enum HeartbeatBody {
     /// A heartbeat of openraft. The answer is a [`HeartbeatAnswer`].
     Ask(#[serde(with = "form")] AppendEntriesRequest<LogTypes>),
-    /// Keepalives follow, one item each: the sender leads under this vote. None is answered.
+    /// Opens a stream of keepalives from the leader of this vote, one in each item. They get no
+    /// answer.
     Keepalives(#[serde(with = "form")] Vote),
-    /// Reports follow of what the sender has flushed ([`super::chosen::Flushed`]), one item each.
-    /// None is answered.
+    /// Opens a stream of reports on what the sender has flushed, one [`super::chosen::Flushed`] in
+    /// each item. They get no answer.
     Flushed,
-    /// The answer is where the receiver stands ([`super::read_index::Position`]).
+    /// Asks for the receiver's vote and, if it leads, for its last entry. The answer is a
+    /// [`super::read_index::Position`].
     Position,
     /// The sender no longer hears the leader. The answer is empty.
     Missed(Missed),
-    /// These two variants only keep the numbers of the next ones.
+    /// No longer sent. This variant and `RetiredPromise` only keep the numbers of the later
+    /// variants stable.
     RetiredLease,
     RetiredPromise,
     /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is
     /// empty.
     Stalled,
-    /// Items follow that only fill the link, and so does the answer ([`super::link_probe`]).
+    /// Opens a [link probe](super::link_probe). The items and the answer are only padding.
     Probe,
-    /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound
-    /// leader.
+    /// Asks the receiver to probe its own links. The answer is a `bool`: whether the receiver is
+    /// fit to lead.
     CheckFitness(FitnessCheck),
-    /// The answer is the load and the round trips of the receiver ([`super::demand::Demand`]).
+    /// Asks for the receiver's load and round trips. The answer is a [`super::demand::Demand`].
     Demand,
-    /// The answer is a [`Promise`](crate::local_reads::messages::Promise).
+    /// Renews the leader's lease for local reads. The answer is a
+    /// [`Promise`](crate::local_reads::messages::Promise).
     Renew(Renewal),
-    /// [Statements](crate::local_reads::messages::Statement) of the leader of this vote follow, one
-    /// item each. None is answered.
+    /// Opens a stream of [statements](crate::local_reads::messages::Statement) from the leader of
+    /// this vote, one in each item. They get no answer.
     Statements(#[serde(with = "form")] Vote),
 }
 
@@ -100,7 +104,8 @@ pub enum HeartbeatAnswer {
     HigherVote(#[serde(with = "form")] Vote),
 }
 
-/// The entry before those of a request, and the last one that it implies.
+/// The ids that an append request spans. `prev` precedes its entries, and `last` is its last entry,
+/// or `prev` if it has no entries.
 #[derive(Clone, Copy)]
 pub struct Span {
     pub prev: Option<LogId>,
@@ -149,7 +154,8 @@ pub enum Refusal {
     /// The receiver's log lacks the entry that precedes the request's entries.
     Conflict(StoredLogId),
     HigherVote(StoredVote),
-    /// As `Conflict`, with some ids of the receiver's log, which save the leader a search.
+    /// The receiver's log lacks the entry that precedes the request's entries. Some ids of the
+    /// receiver's log follow, which save the leader a search.
     ConflictWithHint(StoredLogId, Vec<StoredLogId>),
 }
 
@@ -191,7 +197,8 @@ impl Form for AppendResult<LogTypes> {
 pub enum VoteBody {
     Vote(Candidacy),
     PreVote(Candidacy),
-    /// As `Vote`, from a successor that a majority has agreed on ([`super::succession`]).
+    /// A vote request from the successor that a majority has agreed on in a
+    /// [fail-over](super::failover). The receiver treats it like `Vote`.
     Failover(Candidacy),
 }
 
@@ -202,8 +209,8 @@ pub struct Candidacy {
     pub vote: Vote,
     #[serde(with = "form")]
     pub last: Option<LogId>,
-    /// Whether it takes over from the leader of the term before, so that the lease of that leader
-    /// does not count.
+    /// Whether the candidate takes over from the leader of the previous term. Voters then do not
+    /// wait for that leader's lease to end.
     pub is_transfer: bool,
 }
 
@@ -217,8 +224,8 @@ impl Candidacy {
         }
     }
 
-    /// The request for a voter that has the vote `own`. A late transfer does not end the lease of a
-    /// later leader.
+    /// Builds openraft's request on a voter whose current vote is `own`. A transfer only ends the
+    /// lease of the term just before it, so that a delayed request cannot depose a later leader.
     pub fn request(self, own: Option<Vote>) -> VoteRequest<LogTypes> {
         let hands_over =
             |own: &Vote| self.is_transfer && own.leader_id.term + 1 == self.vote.leader_id.term;
@@ -326,7 +333,7 @@ impl Form for AppendEntriesRequest<LogTypes> {
 }
 
 impl Form for VoteResponse<LogTypes> {
-    /// The vote of the voter, whether that is the one asked for, and where its log ends.
+    /// The voter's current vote, whether it has granted the request, and the last entry of its log.
     type Sent = (StoredVote, bool, Option<StoredLogId>);
 
     fn to_sent(&self) -> Self::Sent {

@@ -8,7 +8,7 @@
 //! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the
 //! answers arrive in the same order. This module answers for a peer only from what the peer has
 //! reported: where its log ended when it voted ([`search`]), and that it followed this leader a
-//! moment ago ([`Client::has_accepted`]).
+//! moment ago ([`Client::take_confirmation`]).
 
 use super::confirmations::Confirmations;
 use super::envelope::{Misdirected, Receiver, check};
@@ -59,8 +59,8 @@ use tokio::sync::oneshot;
 const BACKOFF: [Duration; 3] =
     [Duration::from_millis(50), Duration::from_millis(100), Duration::from_millis(200)];
 
-/// A member may take this many heartbeats to answer one, about as long as a lease. openraft waits
-/// for one heartbeat only.
+/// A member may take this many heartbeat intervals to answer a heartbeat, which is about a lease.
+/// openraft itself waits for only one interval.
 const ANSWER_WITHIN_HEARTBEATS: u32 = 3;
 
 /// How often a new leader checks whether the vote of a far voter has arrived.
@@ -85,30 +85,31 @@ struct Shared {
     lineage: Watch<Option<Lineage>>,
     witness: Witness,
     hold: Arc<Hold>,
-    /// Why each sender was refused last.
+    /// The reason for which each sender was last refused, so that a repeated refusal is logged only
+    /// once.
     refused: Mutex<BTreeMap<Name, Misdirected>>,
-    /// Whether this node stands for election as the successor of a silent leader, and not because
-    /// that hands over.
+    /// Whether this node's next candidacy by transfer replaces a silent leader
+    /// ([`super::failover`]). If false, the leader is handing over.
     is_failover: AtomicBool,
     /// Whether this leader sends no entries and no heartbeats, so that the others replace it.
     is_muted: AtomicBool,
-    /// By Raft id, the voters that are asked for their vote now.
+    /// The vote requests that have no answer yet, by the voter's Raft id.
     pending_votes: Mutex<BTreeMap<u64, Vote>>,
-    /// By Raft id, the newest vote of each voter for this node.
+    /// The newest vote that each voter has granted to this node, by Raft id.
     granted_votes: Mutex<BTreeMap<u64, GrantedVote>>,
-    /// The votes that prove that this node leads.
+    /// Recent answers that confirm this node as leader, and that openraft has not counted yet.
     confirmations: Mutex<Confirmations>,
 }
 
-/// A vote for this node.
+/// A vote that a voter has granted to this node.
 #[derive(Clone, Copy)]
 struct GrantedVote {
     vote: Vote,
-    /// Where the log of the voter ended then.
+    /// The last entry of the voter's log when it voted.
     last: Option<LogId>,
-    /// The number of linearizable reads before the voter was asked.
+    /// [`Confirmations::read_count`] at the time when the voter was asked.
     read_count: u64,
-    /// Whether replication may have changed that log since.
+    /// Whether replication may have changed the voter's log since the vote.
     is_outdated: bool,
 }
 
@@ -143,17 +144,17 @@ impl Network {
         Self { shared: Arc::new(shared) }
     }
 
-    /// What decides whether this node may exchange Raft messages at all.
+    /// The check that bars this node from all Raft messages if its disk has gone back in time.
     pub(crate) fn witness(&self) -> &Witness {
         &self.shared.witness
     }
 
-    /// The entries of which no member may hear yet that they are committed.
+    /// The entries that this leader must not report as committed yet, for local reads.
     pub(crate) fn hold(&self) -> &Arc<Hold> {
         &self.shared.hold
     }
 
-    /// A request as a member may see it.
+    /// Lowers the commit index of a request, so that it covers no entry that is still held.
     fn without_held_commits(
         &self,
         mut request: AppendEntriesRequest<LogTypes>,
@@ -208,7 +209,7 @@ impl Network {
         env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out)
     }
 
-    /// The receiver and the sender of a message.
+    /// The envelope for a message from this node to the node `to`.
     pub fn envelope(&self, to: &Name, to_raft_id: u64) -> Envelope {
         Envelope {
             cluster: self.shared.cluster.clone(),
@@ -221,7 +222,7 @@ impl Network {
     }
 
     /// Refuses a message that is not for this node, or whose sender does not match its certificate.
-    /// A node without an epoch takes that of the first message that passes.
+    /// A node without an epoch accepts messages of any epoch.
     pub fn check(
         &self,
         envelope: &Envelope,
@@ -242,8 +243,8 @@ impl Network {
         )
     }
 
-    /// Says why this node will stand for election by transfer: because a leader is silent, or
-    /// because it hands over.
+    /// Sets the reason for this node's next candidacy by transfer: true if the leader is silent,
+    /// and false if the leader hands over.
     pub fn set_failover(&self, is_failover: bool) {
         self.shared.is_failover.store(is_failover, Ordering::SeqCst);
     }
@@ -262,7 +263,8 @@ impl Network {
         self.confirmations().add(voter, granted.vote, granted.read_count);
     }
 
-    /// For a linearizable read: from now on, earlier votes no longer prove that this node leads.
+    /// Discards all confirmations of this leader. A linearizable read calls this first, because
+    /// only answers to later requests prove that this node still leads.
     pub fn require_new_answers(&self) {
         self.confirmations().require_new_answers();
     }
@@ -271,7 +273,8 @@ impl Network {
         self.shared.confirmations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where a voter's log ended when it elected the leader of `vote`.
+    /// The last entry that a voter had when it elected the leader of `vote`. The outer `None` means
+    /// that no such vote is known, and the inner one that the voter's log was empty.
     pub fn log_ended(&self, voter: u64, vote: &Vote) -> Option<Option<LogId>> {
         self.granted_votes()
             .get(&voter)
@@ -333,7 +336,7 @@ impl Client {
         self.network.envelope(&self.node, self.raft_id)
     }
 
-    /// One request and its answer, within `within`.
+    /// Sends one request to the member. `within` limits the connection and the answer together.
     async fn ask<C: Call<Reply = RaftBytes>>(
         &self,
         within: Duration,
@@ -356,7 +359,7 @@ impl Client {
             .map_err(timed_out)?
     }
 
-    /// A request for entries outside of the pipe.
+    /// Sends one append request as a call of its own, outside of the replication stream.
     async fn ask_append(
         &self,
         request: AppendEntriesRequest<LogTypes>,
@@ -369,17 +372,17 @@ impl Client {
         Ok(codec::decode::<HeartbeatAnswer>(&answer.0)?.result(span)?)
     }
 
-    /// Whether this member has just said that it follows the leader that sends this heartbeat,
-    /// which is then answered locally:
+    /// Takes this member's confirmation, and returns whether it is for the leader that sends this
+    /// heartbeat. If so, the heartbeat is answered locally. A confirmation is one of two things:
     ///
-    /// - by a vote. openraft accepts proposals a round trip sooner: it waits for a majority to
-    ///   confirm the leader, and a majority has just voted for it.
-    /// - by an answer to an earlier heartbeat that came too late for openraft. On a busy machine
-    ///   all of them may, and the leader would refuse proposals and step down.
+    /// - A granted vote. openraft accepts proposals only once a majority has confirmed the leader.
+    ///   A majority has just voted for it, so this saves a round trip.
+    /// - An answer to an earlier heartbeat that came after openraft's timeout. On a busy machine
+    ///   all answers may come that late, and the leader would refuse proposals and step down.
     ///
-    /// What was said is a round trip old, so it must prove nothing to later reads: a linearizable
-    /// read discards it before it asks ([`Network::require_new_answers`]), and openraft counts for
-    /// it only answers to later requests.
+    /// A confirmation is a round trip old, so it must prove nothing to later reads. A linearizable
+    /// read therefore discards all confirmations first ([`Network::require_new_answers`]), and
+    /// openraft counts only answers to later requests for that read.
     fn take_confirmation(&self, request: &AppendEntriesRequest<LogTypes>) -> bool {
         let given = self.network.confirmations().votes.remove(&self.raft_id);
         given.is_some_and(|given| given.leader_id == request.vote.leader_id)
@@ -403,7 +406,8 @@ impl Client {
             if matches!(answer, Ok(Ok(_))) && env.now() >= deadline {
                 client.network.confirmations().add(client.raft_id, vote, read_count);
             }
-            // The call may have ended, because openraft sends no further heartbeat while it runs.
+            // The caller may have returned already: it does not wait for a slow answer, because
+            // openraft sends no further heartbeat meanwhile.
             let _ = done.send(answer);
         };
         self.network.shared.env.tasks().serve("log.ask_heartbeat", asking).detach();
@@ -491,8 +495,8 @@ impl RaftNetworkV2<LogTypes> for Client {
         self.ask_append(request, time_limit(&option)).await.map_err(unreachable)
     }
 
-    /// The answer is noted, also if a majority has elected the node before: [`Client::search`]
-    /// needs it.
+    /// Asks for a vote in a task of its own, which records the answer even if a majority has
+    /// already elected this node. [`Client::search`] needs that answer.
     async fn vote(
         &mut self,
         request: VoteRequest<LogTypes>,
@@ -579,7 +583,8 @@ impl RaftNetworkV2<LogTypes> for Client {
 }
 
 impl Client {
-    /// The answer to a request that need not be sent: see [`search`].
+    /// Answers openraft's probe for the end of this voter's log locally, if the voter's vote has
+    /// revealed that end ([`search`]). Returns `None` if the request must be sent.
     async fn search(
         &self,
         request: &AppendEntriesRequest<LogTypes>,
@@ -645,8 +650,8 @@ impl Client {
                 tracing::debug!("replication to {node} failed: {e}");
             }
         };
-        // `input` notes when each request is sent. On another clock, those times would hide the
-        // answers to later heartbeats.
+        // `input` records when each request is sent, so the task needs openraft's clock. Times from
+        // another clock would make openraft ignore the answers to later heartbeats.
         let writer =
             self.network.shared.env.tasks().serve("log.replicate", raft_clock::inherit(writing));
         Ok(stream::unfold(Some((replies, writer)), |open| async move {

@@ -1,7 +1,7 @@
 //! Whether views have data of an existing log, while all log nodes are empty.
 //!
-//! Then the log's disks are lost or not mounted, and a new log would begin a second database under
-//! the name of the first. Views that cannot be reached are not waited for long, because a new
+//! If they do, the log's disks are lost or not mounted, and a new log would begin a second database
+//! under the name of the first. Views that cannot be reached are not waited for long, because a new
 //! cluster may start its log nodes first. If such a view has data, it refuses the new log when it
 //! returns.
 
@@ -24,7 +24,7 @@ const UNREACHABLE_MAX: Duration = Duration::from_secs(3);
 /// How long a view may take to answer: a handshake and a call across the world.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// What this node has found out so far.
+/// The answers of the views, kept between the attempts to bootstrap.
 #[derive(Default)]
 pub(super) struct OldData {
     /// Nodes whose last answer was that they have data. Stopping them does not make that data go
@@ -44,7 +44,7 @@ enum Answer {
 }
 
 impl OldData {
-    /// Asks all views. Fails if one has data, or may still say so.
+    /// Asks all views. Fails if a view has data, or if the answer of a view is still awaited.
     pub async fn check(&mut self, group: &Group, network: &Network) -> Result<(), Blocker> {
         let first_asked = *self.first_asked.get_or_insert(group.env.now());
         let waits_for_unreachable = group.env.now() < first_asked + UNREACHABLE_MAX;
@@ -84,7 +84,8 @@ async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
     }
 }
 
-/// A view that is damaged, or still computes its checksums, has no place, but data.
+/// Whether a view has data. A view that is damaged, or still computes its checksums, has data
+/// although it reports no place in the log.
 fn has_data(view: &ViewPlace) -> bool {
     view.place.is_some()
         || view.status.checkpoint > LogIndex(0)

@@ -48,8 +48,8 @@ pub struct LogOptions {
     /// How far the wall clock may be from the true time (default: it is not used for local reads).
     /// `topology` replaces it.
     pub clock_error: Option<Duration>,
-    /// The interval of one-way keepalives that this node expects of a leader. As leader it may send
-    /// them more often.
+    /// The interval at which this node expects keepalives from a leader. When it leads, it may send
+    /// its own more often.
     pub keepalive: Duration,
     /// Every proposal is answered within this time, if only with an error (default: 5 s).
     pub append_timeout: Duration,
@@ -60,8 +60,8 @@ pub struct LogOptions {
     /// How long a voter of the preferred datacenter must have been healthy before leadership is
     /// transferred to it (default: 5 s).
     pub stable_for: Duration,
-    /// Once the log takes more than this on disk, truncation waits for no member (default: it
-    /// always waits).
+    /// Once the log takes more than this on disk, truncation no longer waits for members that lag
+    /// (default: no limit).
     pub hold_bytes: u64,
     /// The body of the entry with which an epoch begins (default: a line of text).
     pub begin_body: AnnouncementBody,
@@ -107,14 +107,14 @@ impl LogOptions {
         self.topology.as_ref().map_or(self.clock_error, |topology| topology.get().log.clock_error)
     }
 
-    /// A follower misses a leader after this silence, unless the leader is known to pause for
+    /// The silence after which a follower misses its leader, unless leaders have lately paused for
     /// longer.
     pub(crate) fn missed_after(&self) -> Duration {
         self.keepalive * MISSED_AFTER_HALVES / 2
     }
 
-    /// A leader no longer hears a member after this silence: at least five acknowledgements of
-    /// keepalives were lost.
+    /// The silence after which a leader counts a member as unheard. By then, the acknowledgements
+    /// of at least five keepalives were lost.
     pub(crate) fn unheard_after(&self) -> Duration {
         self.keepalive * 11 / 2
     }

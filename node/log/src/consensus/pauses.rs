@@ -5,32 +5,34 @@
 //! soon after the overload or the packet loss that caused it. One that cost an election is
 //! remembered for longer.
 //!
-//! Keepalives also say when the leader does not hear this node, or no majority. A pause of either
-//! node has the same effect for a moment, so this counts only if the leader's messages have arrived
-//! without a gap: then the way back is cut.
+//! Keepalives also say when the leader does not hear this node, or does not hear a majority. A
+//! pause of either node causes that for a moment, too. So the way back to the leader only counts as
+//! cut if the leader's messages have been arriving without a gap.
 
 use crate::types::Vote;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For how long, at least, a pause is remembered after which the leader went on leading.
+/// The least time for which a pause is remembered if the leader went on leading.
 const HARMLESS_REMEMBERED: Duration = Duration::from_secs(30);
-/// The same for a pause in which it was replaced.
+/// The least time for which a pause is remembered if the leader was replaced during it.
 const COSTLY_REMEMBERED: Duration = Duration::from_secs(600);
-/// A time between two messages that may explain why the leader hears nothing: three keepalives and
-/// a half.
+/// A gap of this length between two messages (3.5 keepalive intervals) shows a pause, which may
+/// explain why the leader hears nothing.
 const GAP: Duration = Duration::from_millis(70);
 
-/// See the top of this file.
+/// A follower's record of the gaps between the messages of its leaders.
 pub(super) struct Pauses {
     /// The newest leader, and when it was heard last.
     leader: Option<(Vote, Instant)>,
-    /// The same of the one before it. If it is heard again, it was only busy, and was replaced too
-    /// soon.
+    /// The previous leader, and when it was heard last. If it is heard again, it was only busy, and
+    /// was replaced too soon.
     replaced: Option<(Vote, Instant)>,
-    /// When the newest leader was heard first, or again after a long silence. It may still connect.
+    /// When the newest leader was first heard, or heard again after a silence of `max`. Pauses
+    /// within `max` of this time do not count, because the leader may still be connecting.
     first_heard: Instant,
-    /// Longer ones are not counted: after them, a leader is replaced in any case.
+    /// The limit of a pause. A longer silence is not counted, because it replaces a leader in any
+    /// case.
     pub max: Duration,
     harmless: RecentMax,
     costly: RecentMax,
@@ -81,8 +83,8 @@ impl Pauses {
         self.hearing
     }
 
-    /// The message that has just arrived was a keepalive, which says whether the leader of this
-    /// vote hears this node and a majority.
+    /// Records whether the leader of `vote` hears this node and a majority, as its keepalive says.
+    /// Call [`Pauses::record_message`] for that keepalive first.
     pub fn set_heard(&mut self, vote: &Vote, is_heard: bool, now: Instant) {
         if self.leader.is_none_or(|(leader, _)| leader != *vote) {
             return;
@@ -95,7 +97,7 @@ impl Pauses {
         };
     }
 
-    /// A message has arrived from the leader of this vote.
+    /// Records a message from the leader of `vote`, and the pause that the message ends.
     pub fn record_message(&mut self, vote: &Vote, now: Instant) {
         self.harmless.advance(now);
         self.costly.advance(now);

@@ -1,5 +1,5 @@
-//! What a majority of the voters is, and how many voters this node is connected with: an error says
-//! that when the log makes no progress.
+//! The rule for a majority of the voters, and a count of the voters that this node is connected
+//! with. Errors show that count when the log makes no progress.
 
 use super::group::{Group, names};
 use super::network::Network;
@@ -20,7 +20,7 @@ pub(crate) fn is_majority(voters: &[BTreeSet<u64>], counts: impl Fn(&u64) -> boo
 pub struct Quorum {
     /// The voters that this node is connected with, and the node itself.
     pub responding: Vec<Name>,
-    /// All others.
+    /// The voters that this node has no connection with.
     pub silent: Vec<Name>,
 }
 

@@ -26,10 +26,12 @@ tokio::task_local! {
 #[derive(Clone)]
 pub(crate) struct RaftClock(Arc<Mutex<Speed>>);
 
-/// The configured lease passes on the clock while the lease in force passes in real time.
+/// The speed of a clock: it advances by the `configured` lease while the lease `in_force` passes in
+/// real time.
 struct Speed {
     configured: Timers,
     in_force: Timers,
+    /// The time of the last change of speed.
     since: RaftInstant,
 }
 
@@ -75,7 +77,8 @@ impl Speed {
         RaftInstant { shown: self.since.shown + nanoseconds(shown), real }
     }
 
-    /// The result is rounded up, so that a task which has slept finds its deadline passed.
+    /// Converts a duration on this clock to real time. The result is rounded up, so that a task
+    /// which has slept finds its deadline passed.
     fn real_duration(&self, shown: Duration) -> Duration {
         let scaled = shown.as_nanos().saturating_mul(self.in_force.election_max.as_nanos());
         nanoseconds(scaled.div_ceil(self.configured.election_max.as_nanos()))
@@ -116,8 +119,8 @@ fn with_speed<T>(read: impl FnOnce(&Speed) -> T) -> Option<T> {
 #[derive(Clone, Copy, Debug)]
 pub struct RaftInstant {
     pub(crate) shown: Instant,
-    /// When the clock was read. By this, any task can compute the real age of a time in openraft's
-    /// metrics.
+    /// The real time at which the clock was read. With it, any task can compute the real age of a
+    /// time in openraft's metrics.
     pub(crate) real: Instant,
 }
 

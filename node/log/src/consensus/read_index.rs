@@ -1,5 +1,5 @@
-//! The newest entry that a linearizable read must include, judged from what the voters answer to
-//! its own question.
+//! The newest entry that a linearizable read must include, judged from the voters' answers to a
+//! request that was sent after the read began.
 //!
 //! The leader alone can't tell: it may have been replaced without knowing. [`read_index`] takes its
 //! answer together with those of a majority which still follows it. The reader asks all of them at
@@ -14,21 +14,21 @@ use crate::types::{LogId, Vote};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where a log node stands.
+/// A log node's answer for a linearizable read: which leader it follows, and whether it leads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     /// The newest vote of the node. The node has voted for no later leader.
     #[serde(with = "form")]
     pub vote: Vote,
-    /// If it leads under this vote.
+    /// The end of the node's log and its voters, if the node leads under `vote`.
     pub leads: Option<Leads>,
 }
 
-/// What a leader knows.
+/// The part of a [`Position`] that only a leader reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leads {
-    /// The last entry of its log, which it has proposed itself. It may not be chosen yet, and yet
-    /// others may have acknowledged it.
+    /// The last entry of the leader's log, which the leader has proposed itself. Other nodes may
+    /// have acknowledged that entry before the leader knows that it is committed.
     #[serde(with = "form")]
     pub last: LogId,
     /// The voters. While they change, there are two sets.
@@ -47,10 +47,11 @@ pub fn read_index(positions: &BTreeMap<u64, Position>) -> Option<u64> {
     })
 }
 
-/// Where this node stands. None before its first vote.
+/// This node's answer for a linearizable read. Returns `None` before its first vote.
 pub fn position(group: &Group, store: &LogStore, leadership: &Leadership) -> Option<Position> {
     let last = store.state().last;
-    // Read after the end of the log: if the node follows its own vote now, it did so then.
+    // Read the vote after the end of the log: if the vote is this node's own now, no other leader
+    // had changed the log when its end was read.
     let vote = store.vote()?;
     // A restarted leader still has its vote, but may have lost entries that others have
     // acknowledged: only openraft knows that it no longer leads.

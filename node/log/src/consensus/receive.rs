@@ -38,11 +38,12 @@ use std::time::Duration;
 /// stall of the disk, are ignored.
 const KEEPALIVES_MAX: usize = 64;
 
-/// A voter that has failed an examination leaves the election after it to others. That may wait for
-/// promises, and need a second attempt.
+/// How long a voter abstains beyond the time limit of a link probe that it has failed, so that
+/// another voter replaces the stalled leader. That election may wait for promises, and need a
+/// second attempt.
 const ABSTAIN_FOR: Duration = Duration::from_secs(5);
 
-/// How often the answer to a snapshot looks whether the disk has caught up.
+/// How often a node that has installed a snapshot checks whether its log is flushed.
 const POLL_FLUSH_EVERY: Duration = Duration::from_millis(10);
 
 /// The dependencies of the calls that receive Raft messages. Cheap to clone.
@@ -61,8 +62,8 @@ pub(crate) struct Receive {
 }
 
 impl Receive {
-    /// Checks the receiver and the sender of a message. A node without an epoch takes that of the
-    /// message.
+    /// Checks the receiver and the sender of a message. A node without an epoch adopts the
+    /// message's epoch.
     async fn admit(&self, envelope: &Envelope, from: &PeerInfo) -> Result<(), CallError> {
         let membership =
             self.group.raft.server_metrics().borrow_watched().membership_config.clone();
@@ -101,8 +102,8 @@ impl Receive {
         let answer =
             self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
         let answer = answer.map_err(stopped)?;
-        // openraft answers at once if the entries are committed here, even if only in memory. The
-        // leader takes them for flushed.
+        // openraft answers at once if the entries are committed here, even if they are only in
+        // memory. But the leader takes the answer to mean that they are flushed.
         self.wait_until_flushed(last).await?;
         call.reply(&answer.encode()).await
     }
@@ -134,7 +135,7 @@ impl Receive {
         call.reply(&answer.map_err(stopped)?.encode()).await
     }
 
-    /// Replication: requests in, answers out, in the same order.
+    /// Serves a replication stream, and answers its requests in order.
     pub async fn replicate(&self, call: Handle<RaftPipe>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
         let (items, mut replies) = call.split();
@@ -163,8 +164,8 @@ impl Receive {
         match codec::decode(&call.request.body.0)? {
             HeartbeatBody::Ask(request) => {
                 self.leadership.heard_leader(&request.vote);
-                // In an idle log, the leader would take this node for healthy, and might hand over
-                // to it.
+                // A heartbeat needs no write. So in an idle log, an answer would make this node
+                // look healthy, and the leader might hand over to it.
                 if self.store.hangs() {
                     return Err(CallError::elsewhere(
                         Code::Storage,
@@ -229,7 +230,7 @@ impl Receive {
         }
     }
 
-    /// Whether this voter would be a sound leader.
+    /// Answers a leader that asks whether this voter is fit to lead. `leader` is its Raft id.
     async fn check_fitness(&self, check: FitnessCheck, leader: u64) -> bool {
         let Receive { group, store, network, leadership, .. } = self;
         let probe = async |bytes, except| {
@@ -316,7 +317,8 @@ impl ReplicationStream {
         match AppendEntriesRequest::<LogTypes>::decode(&item) {
             Ok(request) => {
                 self.leadership.heard_leader(&request.vote);
-                // openraft would wait itself, and then neither vote nor truncate.
+                // Wait for room here. If openraft waited for the disk, it could neither vote nor
+                // truncate meanwhile.
                 let data_bytes =
                     request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();
                 self.store.wait_for_room(data_bytes).await;

@@ -19,14 +19,15 @@ use tokio::time::Instant;
 /// How long a starting node tries to reach the others. Two round trips of handshake and three of
 /// measurement fit, over any ocean.
 const MEASURE_WITHIN: Duration = Duration::from_secs(1);
-/// Questions per measurement. The quickest answer counts: a busy machine delays most of them, a
-/// distance all.
+/// The number of calls in one measurement. The quickest answer counts, because a busy machine
+/// delays most calls, but only the distance delays all.
 const PINGS: usize = 5;
-/// Between two attempts to reach a node that is starting as well.
+/// The pause between two attempts to reach a node that is starting as well.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
-/// No queue delays an answer for longer.
+/// The longest delay that is put down to a queue. A voter that takes longer counts as silent.
 const DELAYED_MAX: Duration = Duration::from_secs(3);
-/// An existing connection is available at once.
+/// How long to wait for a connection. An open one is available at once, so this time only excludes
+/// nodes that are not connected.
 const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
 
 /// The round trips to other log nodes; none for a node that does not answer within a second.
@@ -51,8 +52,8 @@ pub(crate) async fn measure(
     join_all(measuring).await.into_iter().collect()
 }
 
-/// The quickest answer of several; none without any. A refusal takes a round trip, too, but a
-/// question that is cut short does not.
+/// The shortest round trip of [`PINGS`] calls; none if no call is answered. A refusal counts, since
+/// it takes a round trip, too. A timeout or a lost connection does not.
 async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Option<Duration> {
     let mut times = Vec::new();
     for _ in 0..PINGS {
@@ -96,8 +97,9 @@ pub(crate) async fn now(group: &Group, network: &Network) -> Vec<RoundTrip> {
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// The round trip to a majority of the voters, if it exceeds `usual` now. The estimates of the
-/// connections say when to measure it: they also stay high for a while after a cut.
+/// Measures the round trip to a majority of the voters, and returns it if it exceeds `usual`.
+/// QUIC's estimates only decide whether to measure, because they also stay high for a while after a
+/// link was cut.
 pub(crate) async fn delayed_majority(
     group: &Group,
     network: &Network,

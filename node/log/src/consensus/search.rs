@@ -1,4 +1,5 @@
-//! The last entry that the log of a voter shares with that of the leader it has elected.
+//! Saves a new leader the search for the last entry that it shares with a voter that has elected
+//! it.
 //!
 //! openraft probes for that entry, a round trip for each step, and sends no new entries meanwhile.
 //! But the voter has reported where its log ends when it voted: the vote was written after all its
@@ -6,8 +7,9 @@
 //! same entry, both logs are equal up to there. So the transport answers the probes itself, and the
 //! first message on the network begins the stream of entries.
 //!
-//! openraft also takes such an answer as proof that the voter has followed the leader when the
-//! probe was made. So there is none once a linearizable read has begun: see [`super::votes`].
+//! openraft also takes such an answer as proof that the voter followed the leader at the time of
+//! the probe. So no probe is answered locally once a linearizable read has begun: see
+//! [`super::confirmations`].
 
 use crate::storage::store::LogStore;
 use crate::types::{LogId, LogTypes};

@@ -35,26 +35,28 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// See the top of this file. With the probes and an election, a leader is replaced within five
-/// seconds.
+/// How long an entry may wait for a majority before the leader counts as stalled. With the probes
+/// and an election, a stalled leader is replaced within five seconds.
 pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// The speed of the links is that of the last looks: of nearly [`STALLED_AFTER`].
+/// The speed of a link is measured over this many intervals between samples, which together are
+/// nearly [`STALLED_AFTER`].
 const SPEED_INTERVALS: usize = 7;
-/// Other links must be so many times as fast.
+/// A probe passes only on links that are this many times as fast as the leader's are now.
 const BETTER_BY: u64 = 4;
-/// The pause between two examinations after which the leader has stayed, and between two probes of
-/// an unfit voter. Probes fill a link.
+/// The pause before the next probe, for a leader that has stayed and for a voter that has stepped
+/// down. The pause grows, because probes fill a link.
 const BETWEEN_PROBES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30));
 /// A leader that steps down is silent for this many leases at most. It goes on if no other has been
 /// elected by then.
 const SILENT_LEASES: u32 = 8;
-/// Other voters may have a longer lease than the leader, during which they refuse to vote. The
-/// leader assumes this one at first, and doubles it whenever its silence was in vain.
+/// The lease that a leader first assumes for the other voters. They may have a longer one than the
+/// leader, and refuse to vote during it. So the leader doubles this time whenever it has fallen
+/// silent and no successor was elected.
 const OTHERS_LEASE: Duration = Duration::from_secs(1);
 const OTHERS_LEASE_MAX: Duration = Duration::from_secs(16);
 
-/// What the search for stalls needs.
+/// The dependencies of the task that detects a stalled leader.
 pub(crate) struct Stalls {
     pub group: Group,
     pub network: Network,
@@ -64,11 +66,11 @@ pub(crate) struct Stalls {
     pub backlog: Arc<Backlog>,
 }
 
-/// The state of a leader at one moment.
+/// The leader's log and the bytes that it has delivered, at one moment.
 struct ProgressSample {
     at: Instant,
     last_index: Option<u64>,
-    /// What each voter has acknowledged on the connection for entries.
+    /// The bytes that QUIC has seen acknowledged on the replication connection to each voter.
     acknowledged_bytes: BTreeMap<Name, u64>,
 }
 
@@ -99,17 +101,17 @@ impl Stalls {
         }
     }
 
-    /// Returns when this node no longer leads, or has stepped down in vain.
+    /// Watches for stalls. Returns when this node no longer leads, or when it has stepped down and
+    /// no successor was elected.
     async fn watch_as_leader(&self, others_lease: Duration) {
         let env = &self.group.env;
         let mut samples: VecDeque<ProgressSample> = VecDeque::new();
         let mut pause = BETWEEN_PROBES;
-        // Until when the last examination holds, unless the links fall far below the speed that
-        // they had then.
         let mut last_probe: Option<ProbeResult> = None;
         self.leadership.take_stall_report();
         while self.group.is_leader() {
-            // An entry of the oldest look that is kept has waited for at least `STALLED_AFTER`.
+            // Keep one sample that is at least `STALLED_AFTER` old. If its last entry is still not
+            // committed, the leader is stalled.
             samples.push_back(self.sample());
             while samples.get(1).is_some_and(|sample| env.now() >= sample.at + STALLED_AFTER) {
                 samples.pop_front();
@@ -126,8 +128,8 @@ impl Stalls {
                     || bytes_per_second * BETTER_BY < probe.bytes_per_second
             });
             if (is_stalled || is_reported) && is_due {
-                // The way in which entries are stuck may hold up other calls on their connection,
-                // too.
+                // Whatever holds up entries may also hold up other calls on the same connection. So
+                // a leader whose own entries are stuck does not ask on the Raft lane.
                 let lane = if is_stalled { QUICK } else { Lane::Raft };
                 if let Some(slow_links) = self.compare_links(bytes_per_second, lane).await {
                     return self.step_down(slow_links, others_lease).await;
@@ -175,7 +177,9 @@ impl Stalls {
         )
     }
 
-    /// The links of this leader that are too slow, if another voter has better ones.
+    /// Probes this leader's links, while the other voters probe theirs. Returns the slow links if
+    /// this leader fails and another voter passes. Probes nothing if the links are already too fast
+    /// for the largest probe.
     async fn compare_links(&self, bytes_per_second: u64, lane: Lane) -> Option<SlowLinks> {
         let Stalls { group, network, .. } = self;
         let milliseconds = link_probe::time_limit(group).as_millis() as u64;
@@ -199,8 +203,8 @@ impl Stalls {
         }
     }
 
-    /// Sends nothing until another node leads. A transfer would wait for entries that do not
-    /// arrive.
+    /// Sends nothing until another node leads, or [`SILENT_LEASES`] have passed. A transfer would
+    /// not work, because its target would wait for entries that do not arrive.
     async fn step_down(&self, slow_links: SlowLinks, others_lease: Duration) {
         let Stalls { group, network, leadership, .. } = self;
         reached(Branch::LeaderResigned);
@@ -246,7 +250,7 @@ impl Stalls {
     }
 }
 
-/// The bytes that all voters together have acknowledged in a second.
+/// The bytes per second that all voters together have lately acknowledged.
 fn speed(samples: &VecDeque<ProgressSample>) -> u64 {
     samples.back().map_or(0, |newest| {
         newest.acknowledged_bytes.keys().map(|node| speed_to(samples, node)).sum()
@@ -270,7 +274,8 @@ pub(crate) fn report(group: &Group, network: &Network, leader: u64, node: &Name)
     let (env, network, node) = (group.env.clone(), network.clone(), node.clone());
     let reporting = async move {
         let deadline = env.now() + STALLED_AFTER;
-        // In this direction, that lane carries only small answers.
+        // From a follower to the leader, the Raft lane carries only small answers, so the report
+        // does not queue behind the proposals.
         let asking = async { network.peer(&node, Lane::Raft).await?.ask(&call, deadline).await };
         if let Ok(Err(e)) = env.timeout_at(deadline, asking).await {
             tracing::debug!("{node} has not heard that proposals are stuck: {e}");

@@ -6,8 +6,8 @@ use super::leadership::Leadership;
 use openraft::async_runtime::WatchReceiver;
 use std::sync::Arc;
 
-/// The quorum counts as lost after this many leases without an answer from it: several heartbeats
-/// in a row.
+/// The quorum counts as lost after this many leases without an answer from a majority. That time
+/// spans several heartbeats.
 const LOST_AFTER_LEASES: u32 = 4;
 /// A leader that steps down is silent for this many leases: enough for the others' leases to end,
 /// and for an election.

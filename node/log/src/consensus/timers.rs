@@ -1,5 +1,5 @@
-//! The Raft timers of a log node: how often a leader sends signs of life, and how soon its silence
-//! counts.
+//! The Raft timers of a log node: how often a leader sends heartbeats and keepalives, and after how
+//! much silence it is replaced.
 //!
 //! Safety never depends on these times. They decide how soon a dead leader is replaced, and keep a
 //! live one from being replaced. Each node derives its own from the longest round trip to another
@@ -35,24 +35,25 @@ const JITTER: Duration = Duration::from_millis(35);
 const ASSUMED_ROUND_TRIP: Duration = Duration::from_millis(130);
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const LEASE_MIN: Duration = Duration::from_millis(300);
-/// No leader sends keepalives more rarely, whatever its own timers: its followers may have the
-/// default ones.
+/// The longest interval at which a leader sends keepalives, whatever its own timers are, because
+/// its followers may have the default timers.
 pub(super) const KEEPALIVE: Duration = Duration::from_millis(20);
-/// After this many halves of a keepalive without a message, the leader is missed: at least four
-/// messages were lost.
+/// A leader is missed after this many half keepalive intervals without a message. By then, at least
+/// four messages were lost.
 pub(super) const MISSED_AFTER_HALVES: u32 = 9;
-/// What an answer needs beyond the round trip.
+/// The time that an answer needs beyond the round trip.
 const MARGIN: Duration = Duration::from_millis(5);
-/// A lease is reported as too long if it exceeds the fitting one by both this factor and [`SLOW`].
+/// A lease is reported as too long if it exceeds the fitting one by both this factor and
+/// [`SLOW_EXCESS`].
 const SLOW_FACTOR: u32 = 3;
 const SLOW_EXCESS: Duration = Duration::from_secs(1);
 
 /// The timers and round trips that the topology sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimerSettings {
-    /// `[log] heartbeat`
+    /// The heartbeat interval, from `[log] heartbeat`.
     pub heartbeat: Option<Duration>,
-    /// `[log] election`
+    /// The shortest and the longest election timeout, from `[log] election`.
     pub election: Option<(Duration, Duration)>,
     /// The round trips to the other log nodes, by the topology's `[[link]]`s.
     pub round_trips: BTreeMap<Name, Duration>,
@@ -75,7 +76,7 @@ impl TimerSettings {
     }
 }
 
-/// See the top of this file.
+/// The Raft timers of one node, in real time. The [module](self) explains each of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
     pub heartbeat: Duration,
@@ -148,7 +149,8 @@ impl Default for Timers {
 }
 
 impl Timers {
-    /// `others` are the other log nodes, with the round trips that were measured.
+    /// Derives the timers from the longest round trip. `others` has the measured round trip to each
+    /// other log node, or `None` where it must be assumed.
     pub fn derive(settings: &TimerSettings, others: &BTreeMap<Name, Option<Duration>>) -> Self {
         let known = |(node, measured): (&Name, &Option<Duration>)| {
             measured.unwrap_or(settings.assumed_round_trip(node))
@@ -167,7 +169,8 @@ impl Timers {
             let lease = round_up(heartbeat + tick(heartbeat) + round_trip + JITTER).max(LEASE_MIN);
             ((lease * 5 / 7).max(heartbeat + MARGIN), lease)
         });
-        // Long timeouts ask for more patience.
+        // A topology with a long election timeout also wants followers to wait longer for
+        // keepalives.
         let wanted = settings.election.map_or(KEEPALIVE, |(_, max)| KEEPALIVE.max(max / 14));
         let keepalive = wanted.min(election_max / 4);
         Self { heartbeat, keepalive, election_min, election_max }
@@ -217,7 +220,7 @@ impl Timers {
     }
 }
 
-/// How late a heartbeat may be.
+/// openraft's tick, which is the most by which it sends a heartbeat late.
 fn tick(heartbeat: Duration) -> Duration {
     heartbeat * 13 / 64
 }
@@ -247,7 +250,7 @@ mod tests {
         }
     }
 
-    /// Whole milliseconds are what openraft takes.
+    /// Derives timers, and rounds them down to whole milliseconds, as openraft gets them.
     fn derive(settings: &TimerSettings, round_trips: &[Option<u64>]) -> Timers {
         let others =
             (0..).zip(round_trips).map(|(n, rtt)| (name(&format!("n{n}")), rtt.map(ms))).collect();
@@ -271,7 +274,7 @@ mod tests {
             (&[Some(60), Some(76)], timers(100, 20, 214, 300)),
             (&[Some(60), Some(130)], timers(150, 20, 250, 350)),
             (&[Some(250), Some(300)], timers(340, 20, 535, 750)),
-            // One could not be measured.
+            // One node could not be measured.
             (&[Some(60), None], timers(150, 20, 250, 350)),
             (&[Some(300), None], timers(340, 20, 535, 750)),
             // A single node.

@@ -14,7 +14,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// A transfer takes a few round trips.
+/// How long proposals go to the target of a transfer that does not lead yet. A transfer takes a few
+/// round trips.
 const TRANSFER_WITHIN: Duration = Duration::from_secs(1);
 /// How long the old leader waits for the new one before the transfer counts as failed.
 const NEW_LEADER_WITHIN: Duration = Duration::from_secs(3);
@@ -28,17 +29,18 @@ struct TransferTarget {
     from: Option<u64>,
     /// The vote under which that leader leads.
     vote: Vote,
-    /// Whether that leader still answers the proposals that it has accepted.
+    /// True if the old leader hands over by itself, and so still answers the proposals that it has
+    /// accepted. False in a fail-over.
     is_handover: bool,
-    /// By then the target leads, or the transfer has failed.
+    /// The transfer has failed if the target does not lead by this time.
     until: Instant,
 }
 
 /// The newest transfer that this node knows of.
 pub(crate) struct Transfers {
     group: Group,
-    /// Only the task that forwards appends waits for it: tokio wakes several waiters in random
-    /// order, which simulations could not reproduce.
+    /// Only the task that forwards appends may wait on this channel: tokio wakes several waiters in
+    /// random order, which simulations could not reproduce.
     newest: watch::Sender<Option<TransferTarget>>,
 }
 
@@ -47,12 +49,12 @@ impl Transfers {
         Self { group, newest: watch::Sender::new(None) }
     }
 
-    /// The leader transfers leadership to this voter.
+    /// Records that the leader is handing over to the voter `id`.
     pub fn begin(&self, id: u64) {
         self.set_target(id, true);
     }
 
-    /// The voters have agreed that this one replaces a leader that is silent.
+    /// Records that the voters have agreed on the voter `id` as the successor of a silent leader.
     pub fn replace_leader(&self, id: u64) {
         self.set_target(id, false);
     }
@@ -176,7 +178,7 @@ impl Transfers {
     }
 }
 
-/// See [`Transfers::changes`].
+/// A subscription to changes of the leader, and to the beginning and the failure of transfers.
 pub(crate) struct LeaderChanges<'a> {
     transfers: &'a Transfers,
     group: GroupChanges,
@@ -184,7 +186,7 @@ pub(crate) struct LeaderChanges<'a> {
 }
 
 impl LeaderChanges<'_> {
-    /// Only what happens from now on is a change.
+    /// Marks the current state as seen, so that `changed` waits for a later change.
     pub fn mark_seen(&mut self) {
         self.group.current();
         self.newest.mark_unchanged();

@@ -22,13 +22,14 @@ use tokio::time::Instant;
 
 /// How often the round trips are sampled.
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
-/// The number of samples that are kept of each node: those of a minute.
+/// The number of samples that are kept for each node. Together they span a minute.
 const SAMPLES: usize = 6;
-/// How often the node looks for queues, and how long it remembers one.
+/// How often the node checks whether queues on its links delay a majority.
 const POLL_QUEUES_EVERY: Duration = Duration::from_millis(200);
+/// How long the timers stay long enough for a queue after it was measured.
 const QUEUE_REMEMBERED: Duration = Duration::from_secs(10);
-/// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any
-/// further.
+/// The longest round trip that the timers follow. No distance explains a longer one, and a node
+/// that hangs must not slow the timers down without limit.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// The parts of a log node that depend on its timers.
@@ -40,7 +41,8 @@ pub(crate) struct Tuning {
 }
 
 impl Tuning {
-    /// Runs for as long as the node does. `first` is the measurement of its start.
+    /// Runs for as long as the node does. `first` has the round trips that it measured at its
+    /// start.
     pub async fn run(self, first: BTreeMap<Name, Option<Duration>>) {
         let distance = Watched::new(None);
         futures::join!(self.sample_distance(first, &distance), self.adjust_timers(&distance));
@@ -77,7 +79,8 @@ impl Tuning {
         }
     }
 
-    /// Keeps `distance` at the round trip that the timers must fit.
+    /// Samples the round trips regularly, publishes the longest in `distance`, and updates the
+    /// warnings.
     async fn sample_distance(
         &self,
         first: BTreeMap<Name, Option<Duration>>,
@@ -104,7 +107,8 @@ impl Tuning {
 
             let mut warnings = group.timers().warnings(&samples.lasting(&voters));
             if settings.is_automatic() {
-                // Such a lease is as long as a far learner or a silent voter needs it.
+                // An automatic lease also fits far learners and silent voters, so it may rightly be
+                // longer than the responding voters need.
                 warnings
                     .retain(|warning| !matches!(warning.problem, TimerProblem::LeaseTooLong(_)));
             }
@@ -127,13 +131,15 @@ impl Tuning {
     }
 }
 
-/// A longer round trip, in few steps, because a queue changes all the time.
+/// Adds a quarter to a round trip, and rounds it up to a power of two milliseconds. The steps are
+/// coarse because the length of a queue changes all the time.
 fn with_headroom(queued: Duration) -> Duration {
     let milliseconds = (queued * 5 / 4).as_millis().next_power_of_two();
     Duration::from_millis(milliseconds as u64).min(ROUND_TRIP_MAX)
 }
 
-/// Timers may be a quarter too long, so that jitter does not change them back and forth.
+/// Whether the current timers are too short, or more than a quarter too long. The margin keeps
+/// jitter from changing them back and forth.
 fn is_worth_a_change(current: Timers, wanted: Timers) -> bool {
     !(wanted.election_max..=wanted.election_max * 5 / 4).contains(&current.election_max)
 }
@@ -144,7 +150,7 @@ struct Samples(BTreeMap<Name, NodeSamples>);
 
 #[derive(Default)]
 struct NodeSamples {
-    /// The oldest comes first. They are kept while the node is silent.
+    /// The last round trips, oldest first. They are kept while the node is silent.
     round_trips: VecDeque<Duration>,
     /// The number of samples in a row that the node has missed.
     missed: usize,
@@ -157,7 +163,7 @@ impl NodeSamples {
 }
 
 impl Samples {
-    /// Adds a sample of all other log nodes. It has no round trip for those that did not answer.
+    /// Adds one sample of all other log nodes, with `None` for each node that did not answer.
     fn add(&mut self, sample: BTreeMap<Name, Option<Duration>>) {
         self.0.retain(|node, _| sample.contains_key(node));
         for (node, round_trip) in sample {
@@ -174,7 +180,7 @@ impl Samples {
         self.0.get(node).is_some_and(|known| known.missed == 0)
     }
 
-    /// The round trip that the timers must fit.
+    /// The round trip to the farthest node, which the timers must fit.
     fn longest(&self, settings: &TimerSettings) -> Duration {
         let round_trip = |(node, known): (&Name, &NodeSamples)| match known.lowest() {
             Some(lowest) if known.missed < SAMPLES => lowest,

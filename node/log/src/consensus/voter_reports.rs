@@ -1,4 +1,5 @@
-//! What the other voters report to the leader, which judges them by that.
+//! The status of the other voters, which the leader polls to learn about their health and their
+//! disks.
 //!
 //! A leader whose disk is full accepts no more proposals, and hands over to a healthy
 //! voter (see [`super::leader_placement`]). When the disks of a majority are full, no leader
@@ -16,7 +17,7 @@ use tokio::time::Instant;
 
 /// How often a leader asks the other voters.
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// How long a healthy one may take to answer.
+/// How long a healthy voter may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(900);
 /// A report counts for this long, so that one lost answer changes nothing.
 const FRESH_FOR: Duration = Duration::from_secs(3);
@@ -25,7 +26,7 @@ const FRESH_FOR: Duration = Duration::from_secs(3);
 pub(crate) struct VoterReports {
     group: Group,
     store: LogStore,
-    /// By Raft id, each with the time of its arrival.
+    /// The newest status of each voter and the time of its arrival, by Raft id.
     others: Mutex<Reports>,
 }
 
@@ -83,7 +84,7 @@ pub(crate) async fn run(reports: Arc<VoterReports>, network: Network) {
             }
         });
         futures::future::join_all(asked).await;
-        // At once after an election.
+        // A change of the group ends the wait, so that a new leader asks at once.
         if let Ok(Err(_)) = group.env.timeout(ASK_EVERY, changes.changed()).await {
             return;
         }

@@ -1,15 +1,17 @@
-//! What a member knows of the leader's clock. Plain data in, plain data out.
+//! A member's lower and upper bound of the leader's clock. This module has no I/O and reads no
+//! clock.
 //!
-//! The clock has passed the time in each statement. It has not run further since an echo than the
-//! member's own clock has. These two bounds are a round trip apart, and hold however that round
-//! trip divides into its directions. Wall clocks with a known error give narrower ones. Bounds that
-//! contradict each other show that a clock is wrong.
+//! The lower bound is the time in a statement, which the leader's clock has already passed. The
+//! upper bound comes from the statement's echo: since the leader got the member's time, its clock
+//! has run no further than the member's has since reading that time. The two bounds are a round
+//! trip apart, and hold however that round trip divides into its directions. Wall clocks with a
+//! known error give narrower bounds. Bounds that contradict each other show that a clock is wrong.
 
 use super::messages::{DRIFT, Reading};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use std::time::Duration;
 
-/// A clock counts again when it has shown no contradiction for this long.
+/// How long a clock is ignored after its last contradiction.
 const FAULT_LASTS: Duration = Duration::from_secs(20);
 
 /// The earliest and the latest time that the leader's clock may show, in seconds.
@@ -20,13 +22,13 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// The bounds so many seconds later, or earlier.
+    /// The bounds `seconds` later, or earlier if that is negative, widened by the possible drift.
     fn after(self, seconds: f64) -> Bounds {
         let drift = seconds.abs() * DRIFT;
         Bounds { lower: self.lower + seconds - drift, upper: self.upper + seconds + drift }
     }
 
-    /// The times within both, or else the gap between them.
+    /// The intersection of two bounds. If they do not overlap, the error is their gap in seconds.
     fn intersect(self, other: Bounds) -> Result<Bounds, f64> {
         let lower = self.lower.max(other.lower);
         let upper = self.upper.min(other.upper);
@@ -43,21 +45,23 @@ pub enum ClockFault {
     Wall(Duration),
 }
 
-/// See the top of this file.
+/// A member's estimate of one leader's steady clock, and the faults that it has detected.
 #[derive(Default)]
 pub struct LeaderClock {
     /// The member's time at the last statement, and the bounds that messages gave then.
     by_messages: Option<(Duration, Bounds)>,
-    /// The same bounds, narrowed by the wall clocks.
+    /// The bounds of `by_messages`, narrowed by the wall clocks if those can be trusted.
     narrowed: Option<Bounds>,
+    /// Statements before this time of the member give no bounds, because the steady clocks have
+    /// contradicted each other.
     speed_fault_until: Duration,
-    /// With the least difference of the wall clocks.
+    /// Until when the wall clocks are ignored, and by how much they differed at least.
     wall_fault: Option<(Duration, Duration)>,
 }
 
 impl LeaderClock {
-    /// A statement with the clocks `theirs` had arrived at `ours`. In its echo, this member's time
-    /// comes first.
+    /// Updates the bounds with a statement that the leader made at `theirs`, and that had arrived
+    /// by `ours`. `echo` is a time of this member, and the leader's time when it got that.
     pub fn hear(&mut self, theirs: Reading, echo: Option<(Duration, Duration)>, ours: Reading) {
         let now = ours.steady;
         let since_echo = |(sent, heard): (Duration, Duration)| {
@@ -79,7 +83,8 @@ impl LeaderClock {
         self.narrowed = self.narrow(bounds, theirs, ours);
     }
 
-    /// Wall clocks count only if the messages could have contradicted them.
+    /// Narrows `bounds` by the wall clocks. The wall clocks are only used if the bounds are finite
+    /// and trusted, because only then would a wrong wall clock be noticed.
     fn narrow(&mut self, bounds: Bounds, theirs: Reading, ours: Reading) -> Option<Bounds> {
         let is_checked = bounds.upper.is_finite() && ours.steady >= self.speed_fault_until;
         if !is_checked {
@@ -105,8 +110,8 @@ impl LeaderClock {
         }
     }
 
-    /// The bounds at a time of the member. None while nothing is known, or the speed of a clock is
-    /// in doubt.
+    /// The bounds when the member's clock shows `time`. Returns `None` before the first statement,
+    /// and during a [`ClockFault::Speed`].
     pub fn at(&self, time: Duration) -> Option<Bounds> {
         let (at, by_messages) = self.by_messages.filter(|(at, _)| *at >= self.speed_fault_until)?;
         let bounds = self.narrowed.unwrap_or(by_messages).after(between(at, time));
@@ -126,7 +131,7 @@ impl LeaderClock {
     }
 }
 
-/// The seconds from one time to another, which are negative if that is earlier.
+/// The seconds from `from` to `to`, which are negative if `to` is earlier.
 fn between(from: Duration, to: Duration) -> f64 {
     let seconds = from.abs_diff(to).as_secs_f64();
     if from <= to { seconds } else { -seconds }
@@ -167,7 +172,7 @@ mod tests {
             ms(1e5 + time)
         }
 
-        /// A statement arrives at a time.
+        /// Gives `clock` a statement that arrives at the true time `arrives`.
         fn deliver_statement(&self, clock: &mut LeaderClock, arrives: f64) {
             let wall = |time: f64| {
                 self.clock_error.map(|error| WallTime { unix: ms(1e12 + time), error: ms(error) })

@@ -1,5 +1,5 @@
-//! The entries that this leader holds. Whatever tells a client or a member that an entry is
-//! committed must pass [`Hold::limit`].
+//! The entries that this leader holds back for local reads. No client or member may be told that an
+//! entry beyond [`Hold::limit`] is committed.
 
 use crate::types::LogId;
 use beam_wire::env::Env;
@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// See the top of this file.
+/// The release times of this leader's entries. All times are steady times.
 pub(crate) struct Hold {
     env: Env,
     state: Mutex<State>,
@@ -15,14 +15,16 @@ pub(crate) struct Hold {
 
 #[derive(Default)]
 struct State {
-    /// No entry after an id is released before its time. Ascending in both.
+    /// Each step is an entry, and the time before which no later entry is released. Both the
+    /// entries and the times ascend.
     steps: VecDeque<(LogId, Duration)>,
     /// When the promises end that this leader has asked for.
     asked_until: Duration,
+    /// The number of [`Pause`] guards that exist.
     pauses: usize,
 }
 
-/// The times of a new statement.
+/// The last entry and the times for a new [statement](super::messages::Statement).
 pub(super) struct StatementTimes {
     pub last: LogId,
     pub release: Duration,
@@ -68,11 +70,11 @@ impl Hold {
         }
     }
 
-    /// Holds the entries after the last one. `state` is told whether it may hold any, and returns
-    /// that entry and the end of the hold.
+    /// Holds the entries after the current last one. `decide` is passed whether holding is allowed
+    /// now, and returns that last entry and the end of the hold.
     ///
-    /// Nothing is released while `state` runs: an entry after the one that it reads might otherwise
-    /// pass before its hold begins.
+    /// Nothing is released while `decide` runs. Otherwise an entry after the one that it returns
+    /// could be released before its hold begins.
     pub(super) fn extend(
         &self,
         decide: impl FnOnce(bool) -> Option<(LogId, Duration)>,
@@ -90,8 +92,8 @@ impl Hold {
         Some(StatementTimes { last, release, until })
     }
 
-    /// The leader is about to ask for a promise of this length. Returns the length that it may ask
-    /// for.
+    /// Records that the leader is about to ask for a promise of length `lasts`. Returns the length
+    /// that it may ask for, which is zero during a [`Pause`].
     pub(super) fn request_promise(&self, lasts: Duration) -> Duration {
         let mut state = self.state();
         if state.pauses > 0 {
@@ -101,7 +103,8 @@ impl Hold {
         lasts
     }
 
-    /// Waits until all statements and promises have ended. Writes go on meanwhile.
+    /// Stops holding entries and asking for promises, and waits until all earlier statements and
+    /// promises have ended. Writes go on meanwhile.
     pub async fn pause(self: &Arc<Self>) -> Pause {
         let end = {
             let mut state = self.state();

@@ -23,15 +23,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A lost packet holds up its stream for more than a round trip, so the statements to a member take
-/// turns on several.
+/// The number of streams over which the statements to a member rotate. A lost packet holds up its
+/// stream for more than a round trip.
 const STREAMS: usize = 16;
-/// The pause before the statements to a member begin again.
+/// The pause before the streams to a member are opened again after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
-/// A change is logged when it has lasted this long.
+/// The beginning or the end of local reads is logged once it has lasted this long.
 const LOGGED_AFTER: Duration = Duration::from_secs(1);
 
-/// See the top of this file.
+/// The leader's side of local reads. Its tasks run only while this node leads.
 pub(crate) struct Leader {
     pub group: Group,
     pub network: Network,
@@ -42,21 +42,24 @@ pub(crate) struct Leader {
     pub term: Mutex<Term>,
 }
 
-/// What belongs to one vote of this leader.
+/// The state that is reset whenever this node begins or ceases to lead.
 #[derive(Default)]
 pub(crate) struct Term {
     vote: Option<Vote>,
     lease: Lease,
-    /// The length of the hold at the last statement, and of the promises that it needs.
+    /// The length of the hold at the last statement.
     hold: Duration,
+    /// How long promises must last to cover `hold`.
     promise: Duration,
-    /// Whether local reads were logged as in effect, and when that was last true.
+    /// Whether the last log line said that local reads are in effect.
     logged_has_lease: bool,
+    /// The last time at which `logged_has_lease` matched the real state.
     log_was_current_at: Duration,
 }
 
 impl Term {
-    /// Logs when local reads have begun or ended. A lost packet or a change of members is no news.
+    /// Logs when local reads have begun or ended. A short interruption, as by a lost packet or a
+    /// change of members, is not logged.
     fn log_change(&mut self, has_lease: bool, now: Duration) {
         if has_lease == self.logged_has_lease || self.log_was_current_at.is_zero() {
             self.log_was_current_at = now;
@@ -89,8 +92,8 @@ impl Leader {
         self.term.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The index that a read must wait for, if this node leads under a lease. The read must have
-    /// arrived before.
+    /// The index that a read must wait for, if this node leads under a lease. The index is only
+    /// valid for reads that arrived before this call.
     pub(super) fn read_index(&self) -> Option<u64> {
         if let Some(limit) = self.group.hold.limit() {
             return Some(limit.index);
@@ -99,7 +102,8 @@ impl Leader {
         let Leads { last, voters } = self.leads(vote)?;
         self.store.promise(vote, Duration::ZERO)?;
         let term = self.term();
-        // Read after the end of the log.
+        // Read the clock after the end of the log, so that the lease covers the moment at which
+        // `last` was read.
         let now = self.group.env.steady_time();
         (term.vote == Some(vote) && now < term.lease.end(self.group.id(), &voters))
             .then_some(last.index)
@@ -198,7 +202,8 @@ impl Leader {
         })
     }
 
-    /// The time up to which this leader can vouch for its log. None without a lease.
+    /// The `until` of a new statement: the end of the hold, but no later than the end of the lease.
+    /// Returns `None` without a lease. Also updates the lengths of the hold and the promises.
     fn statement_end(
         &self,
         vote: Vote,
@@ -224,7 +229,8 @@ impl Leader {
         Some(now + self.store.promise(vote, term.hold.min(leased))?)
     }
 
-    /// A renewal does not wait for the answer to the one before.
+    /// Asks one member for promises regularly. A renewal does not wait for the answer to the
+    /// previous one.
     async fn keep_renewing(self: Arc<Self>, vote: Vote, id: u64, node: LogNode) {
         let env = &self.group.env;
         let mut renewals = FuturesUnordered::new();
@@ -239,8 +245,8 @@ impl Leader {
         }
     }
 
-    /// Whether the [pause](Lease::pause) since the last message of a kind has ended. If so, the
-    /// next one begins now.
+    /// Returns whether the [pause](Lease::pause) for a member has passed since `sent_at`. If so,
+    /// sets `sent_at` to now, and the caller sends its next message.
     fn mark_sent_if_due(&self, id: u64, sent_at: &mut Option<Duration>) -> bool {
         let now = self.group.env.steady_time();
         let is_due =
@@ -272,8 +278,8 @@ impl Leader {
         }
     }
 
-    /// Promises would delay the successor of a leader that is about to be replaced, or that does
-    /// not hear their answers.
+    /// Whether this leader may ask for promises. It must not if it is about to be replaced, or does
+    /// not hear a majority, because promises would only delay its successor.
     fn may_bind_voters(&self, vote: Vote) -> bool {
         let now = self.group.env.now();
         let within = self.group.options.unheard_after();

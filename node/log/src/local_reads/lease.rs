@@ -1,30 +1,31 @@
-//! What the members have answered the leader: their promises, and how long a hold they need. Plain
-//! data in, plain data out.
+//! The leader's record of its members' promises and delays. From these it computes the end of its
+//! lease, and how long to hold entries. This module has no I/O and reads no clock.
 
 use super::messages::{DRIFT, Echo, Promise};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The intervals of statements while entries are held, and of renewals.
+/// The interval between two statements while entries are held.
 pub const STATEMENT_EVERY: Duration = Duration::from_millis(5);
+/// The interval between two renewals, and between two statements while no entries are held.
 pub const RENEW_EVERY: Duration = Duration::from_millis(20);
-/// What messages and timers may be later than the quickest ones.
+/// The allowance for messages and timers that are slower than the quickest ones measured.
 const SLACK: Duration = Duration::from_millis(4);
-/// A member with a greater lag waits for the rest when it reads.
+/// The longest hold. On a member with a greater lag, reads wait for the difference.
 const HOLD_MAX: Duration = Duration::from_millis(400);
 /// A member that has been silent for this long does not count for the length of holds and promises.
 const SILENT_AFTER: Duration = Duration::from_millis(200);
-/// A delay counts once it has lasted one to two times this long. Queues come and go, and distances
-/// stay.
+/// Round trips and lags count with their minimum over one to two times this window, so that a
+/// passing queue does not lengthen the hold.
 const DELAY_WINDOW: Duration = Duration::from_secs(2);
-/// The link to a member has a queue if all round trips of a short time exceed the least one of a
-/// long time.
+/// A link has a standing queue if its least round trip in this window exceeds the least one in
+/// [`DISTANCE_WINDOW`].
 const QUEUE_WINDOW: Duration = Duration::from_millis(100);
 const DISTANCE_WINDOW: Duration = Duration::from_secs(60);
 /// The longest pause between two statements or renewals. It is shorter than [`SILENT_AFTER`].
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// The members of one leader, by Raft id.
+/// The promises and delays of one leader's members, by Raft id.
 #[derive(Default)]
 pub struct Lease {
     members: BTreeMap<u64, Member>,
@@ -32,18 +33,19 @@ pub struct Lease {
 
 #[derive(Default)]
 struct Member {
-    /// Whether its reads count for the length of the hold.
+    /// Whether the hold must be long enough for reads on this member.
     has_readers: bool,
     promised_until: Duration,
     echo: Option<Echo>,
     round_trip: RecentMin,
     lag: RecentMin,
-    /// The round trip with the present queue of the link, and without any.
+    /// The round trip including the link's current queue.
     queued: RecentMin,
+    /// The round trip without any queue.
     distance: RecentMin,
 }
 
-/// The least of some recent delays.
+/// The minimum of the delays in the current window and the previous one.
 #[derive(Default)]
 struct RecentMin {
     since: Duration,
@@ -52,7 +54,7 @@ struct RecentMin {
 }
 
 impl RecentMin {
-    /// A delay is forgotten after one to two times `lasting`.
+    /// Adds a delay, which is forgotten after one to two times `window`.
     fn add(&mut self, now: Duration, delay: Duration, window: Duration) {
         if now >= self.since + window {
             *self = RecentMin { since: now, newer: None, older: self.newer };
@@ -70,7 +72,8 @@ impl Member {
         self.echo.is_some_and(|echo| now < echo.heard + SILENT_AFTER)
     }
 
-    /// See [`Lease::pause`].
+    /// Twice the delay of the link's standing queue, up to [`PAUSE_MAX`]. A silent member gets that
+    /// maximum.
     fn pause(&self, now: Duration) -> Duration {
         match self.queued.get().zip(self.distance.get()) {
             Some((queued, distance)) if self.responds(now) => {
@@ -91,7 +94,7 @@ impl Lease {
         }
     }
 
-    /// A member has answered a renewal that was sent at `asked`.
+    /// Records a member's answer to a renewal that was sent at `asked`.
     pub fn hear(&mut self, id: u64, asked: Duration, promise: Promise, now: Duration) {
         let Some(member) = self.members.get_mut(&id) else { return };
         if !promise.lasts.is_zero() {
@@ -122,8 +125,8 @@ impl Lease {
         self.members.get(&id).map_or(PAUSE_MAX, |member| member.pause(now))
     }
 
-    /// Until when a majority of each set of voters has promised to elect no other leader. The
-    /// leader itself counts without end.
+    /// The end of the lease: until then, a majority of each set of voters has promised to elect no
+    /// other leader. The leader's own promise counts as endless.
     pub fn end(&self, leader: u64, voters: &[BTreeSet<u64>]) -> Duration {
         let promised = |id: &u64| match self.members.get(id) {
             _ if *id == leader => Duration::MAX,
@@ -174,8 +177,8 @@ impl Lease {
         })
     }
 
-    /// The round trip to the nearest majority. None if the leader is one by itself, or none
-    /// responds.
+    /// The round trip to the nearest majority. Returns `None` if the leader is a majority by
+    /// itself, or if no majority responds.
     fn to_majority(
         &self,
         leader: u64,

@@ -18,10 +18,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The timer of a release is at least this long, so that it waits at all.
+/// The shortest wait for the next release, so that the task never spins without sleeping.
 const WAIT_MIN: Duration = Duration::from_micros(1);
 
-/// See the top of this file.
+/// A member's side of local reads, with the statements of the newest leader that it has heard.
 pub(crate) struct Member {
     group: Group,
     store: LogStore,
@@ -34,9 +34,9 @@ pub(crate) struct Member {
 struct LeaderState {
     leader: Name,
     clock: LeaderClock,
-    /// By the end of a statement, its last entry.
+    /// The last entry of each statement, by the statement's `until`.
     statements: BTreeMap<Duration, u64>,
-    /// By the last entry of a statement, its release, as long as that may be in the future.
+    /// The release times that may still be in the future, by the last entry of their statement.
     held: BTreeMap<u64, Duration>,
     released: Released,
     lag: Option<Duration>,
@@ -53,12 +53,14 @@ impl Member {
         self.heard.read(|heard| heard.as_ref()?.read_index(began))
     }
 
-    /// As [`Member::read_index`], but waits for a statement that is new enough.
+    /// Waits for a statement that is valid for a read that arrived at the steady time `began`, and
+    /// returns the index that the read must wait for.
     pub async fn wait_for_read_index(&self, began: Duration) -> u64 {
         self.heard.wait_for(|heard| heard.as_ref()?.read_index(began)).await
     }
 
-    /// A statement has arrived from the leader of a vote.
+    /// Records a statement from the leader of `vote`, and releases the entries that are due.
+    /// Statements of earlier leaders are ignored.
     pub fn hear(&self, leader: &Name, vote: Vote, statement: Statement) {
         let clock_error = self.group.options.clock_error();
         let echo = statement.echo.filter(|echo| echo.sent.process == self.process);
@@ -166,8 +168,8 @@ impl LeaderState {
         self.lag = age.and_then(|age| Duration::try_from_secs_f64(age).ok());
     }
 
-    /// The oldest statement that had surely not ended when the read began has the entries that are
-    /// released first.
+    /// The last entry of the oldest statement that had surely not ended when the read began. Any
+    /// such statement would be correct, but the entries of the oldest are released first.
     fn read_index(&self, began: Duration) -> Option<u64> {
         let latest = Duration::try_from_secs_f64(self.clock.at(began)?.upper).ok()?;
         let index =
@@ -178,7 +180,8 @@ impl LeaderState {
         index
     }
 
-    /// See [`Member::release`].
+    /// Raises `may_release` over the entries whose release time the leader's clock has surely
+    /// passed. Returns the time until the next release, if that is known.
     fn release(&mut self, now: Duration) -> Option<Duration> {
         let earliest = self.clock.at(now).map(|bounds| bounds.lower);
         let Released { may_release, by_leader, .. } = &mut self.released;
@@ -195,7 +198,8 @@ impl LeaderState {
     }
 }
 
-/// The clocks of this member and its leader break what local reads assume.
+/// The warning that the clocks of this member and its leader disagree by more than local reads
+/// allow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClockWarning {
     leader: Name,

@@ -7,12 +7,12 @@ use beam_wire::env::Env;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The speeds of two steady clocks differ by this fraction at most. Those of healthy machines
-/// differ by less than a thousandth.
+/// The largest fraction by which the speeds of two steady clocks are assumed to differ. The clocks
+/// of healthy machines differ by less than a thousandth.
 pub const DRIFT: f64 = 0.01;
 
-/// Where the log of the leader ends, and for how long no client sees more. Each statement stands
-/// alone, so any may be late or lost.
+/// The leader's word on where its log ends, and until when no client sees a later entry. Each
+/// statement is complete by itself, so statements may be delayed or lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
     pub clock: Reading,
@@ -28,7 +28,8 @@ pub struct Statement {
     pub flushed: Option<LogId>,
     /// The newest entry that the leader has released.
     pub released: Option<u64>,
-    /// The newest time that the leader has heard from the receiver.
+    /// The newest reading of the receiver's clock that the leader has got. The receiver derives an
+    /// upper bound of the leader's clock from it.
     pub echo: Option<Echo>,
 }
 
@@ -40,7 +41,7 @@ pub struct Reading {
     pub wall: Option<WallTime>,
 }
 
-/// The true time differs from `unix` by `error` at most.
+/// A reading of a wall clock. The true time differs from `unix` by at most `error`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WallTime {
     pub unix: Duration,
@@ -52,22 +53,24 @@ impl Reading {
         let steady = env.steady_time();
         let wall = clock_error.map(|error| {
             let unix = env.unix_time();
-            // The thread may have waited between the two clocks.
+            // The thread may have been descheduled between reading the two clocks.
             WallTime { unix, error: error + env.steady_time().saturating_sub(steady) }
         });
         Reading { steady, wall }
     }
 }
 
-/// The time of one process: the clock of the next one may begin anywhere.
+/// A steady time together with the process that has read it. Times of different processes cannot be
+/// compared, because the clock may begin anywhere after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessTime {
-    /// A random number.
+    /// A random number that identifies the process.
     pub process: u64,
     pub steady: Duration,
 }
 
-/// A member's clock had shown `sent` when the leader's showed `heard`.
+/// A member's time, returned to it by the leader. The member read `sent` on its own clock, and the
+/// message arrived when the leader's clock showed `heard`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Echo {
     pub sent: ProcessTime,
@@ -88,6 +91,7 @@ pub struct Promise {
     pub clock: ProcessTime,
     /// The duration of the promise, which may be shorter than the leader has asked.
     pub lasts: Duration,
-    /// The greatest age that the member had to assume for the newest statement when that arrived.
+    /// The upper bound of the age of the newest statement when it reached the member. The leader
+    /// holds entries long enough to cover this lag.
     pub lag: Option<Duration>,
 }

@@ -1,18 +1,19 @@
 //! Local reads: each log node answers reads of the latest version without asking another. Off by
 //! default (`[log] local_reads`).
 //!
-//! The leader [holds](hold) new entries: it [states](messages::Statement) that no entry after its
-//! last one is released before a time, and no client learns of an entry before its release. So a
-//! [member] that has a statement whose time has not come knows all that any client can have seen.
-//! It judges that by its [bounds] of the leader's clock.
+//! The leader [holds](hold) each new entry for a short time, and then *releases* it. No client
+//! learns of an entry before its release. In frequent [statements](messages::Statement), the leader
+//! names its last entry, and a time before which no later entry is released. Until that time, a
+//! [member] with the statement knows of every entry that any client can have seen. The member
+//! judges whether the time has come by its [bounds] of the leader's clock.
 //!
 //! A statement also excludes a later leader, because the [leader] states no time beyond its
 //! [lease]: a majority has [promised](crate::storage::store::promises) to vote for no other leader
 //! until then.
 //!
-//! A member learns that an entry is committed only from the leader, or with a report of the leader.
-//! The leader gives both only with the time of the release, or after it. So a member that has
-//! restarted releases nothing early.
+//! A member learns that an entry is committed only from the leader's commit index, or with the
+//! leader's report of its own flush. The leader sends either only together with the release time,
+//! or after that time. So a member that has restarted releases nothing early.
 //!
 //! Clocks decide only when entries are released, and what reads return. What is committed, and in
 //! which order, is left to Raft. docs/internals/log.md has the argument.
@@ -33,11 +34,11 @@ use member::Member;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a simulator sees what this node would read. Few reads fall into the short time in
-/// which a wrong index is stale.
+/// How often the simulator is shown the index that this node would read. Real reads are too rare to
+/// hit the short time in which a wrong index is stale.
 const SHOW_EVERY: Duration = Duration::from_millis(4);
 
-/// Both sides of a log node, which may lead or follow. Cheap to clone.
+/// The leader's and the member's side of local reads. Every log node has both. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct LocalReads {
     pub leader: Arc<Leader>,
