@@ -271,7 +271,9 @@ pub(crate) fn report(group: &Group, network: &Network, leader: u64, node: &Name)
         envelope: network.envelope(node, leader),
         body: encode(&HeartbeatBody::Stalled),
     };
-    let (env, network, node) = (group.env.clone(), network.clone(), node.clone());
+    let env = group.env.clone();
+    let network = network.clone();
+    let node = node.clone();
     let reporting = async move {
         let deadline = env.now() + STALLED_AFTER;
         // From a follower to the leader, the Raft lane carries only small answers, so the report

@@ -16,7 +16,7 @@
 //!   than any round trip.
 //! - *keepalive*: the interval of the leader's one-way messages, which need no round trip. After
 //!   four and a half of them, voters tell one another that they miss the leader
-//!   ([`super::succession`]). A long lease in the topology makes a voter wait for longer
+//!   ([`super::failover`]). A long lease in the topology makes a voter wait for longer
 //!   keepalives, but as leader it still sends them each [`KEEPALIVE`].
 //!
 //! Within one building these times would be a few milliseconds, less than the pauses of a busy
