@@ -1,8 +1,8 @@
 //! What an operator does when the log has lost its majority: ask the views and the log nodes,
 //! confirm a plan, carry it out, and make the other log nodes voters again.
 //!
-//! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is
-//! interrupted, run it again: the new plan contains what is left to do.
+//! [`crate::recovery::plan`] makes the plan; this module communicates with the nodes. An
+//! interrupted recovery can be run again: the new plan contains what is left to do.
 
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
@@ -73,9 +73,9 @@ fn names(nodes: &[Name]) -> String {
     nodes.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// Asks all views that DNS names for their state, and then these log nodes.
+/// Asks all views that DNS names for their state, and then the log nodes in `nodes`.
 ///
-/// The log nodes of read regions are left out, if the directory of `log` follows a topology: the
+/// The log nodes of read regions are omitted, if the directory of `log` follows a topology: the
 /// plan would make them voters. Their views count, and they [join the new
 /// epoch](crate::membership::rejoin) by themselves.
 pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
@@ -125,7 +125,8 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     survey
 }
 
-/// The last committed version of a log, if no node of the survey has got that far.
+/// Returns the last committed version of `log`, if no log node and no view of the survey has
+/// reached it.
 fn version_only_in(log: &LogNodeState, survey: &Survey) -> Option<Version> {
     let info = &log.reply.status.info;
     let version = Version { epoch: info.epoch?, index: info.committed? };
@@ -219,8 +220,8 @@ pub async fn add_voters(
     Ok(())
 }
 
-/// The joining nodes that get a vote. A datacenter with spares gets only as many voters as it had
-/// at first.
+/// The joining nodes that get a vote. A datacenter with spares gets at most as many voters as the
+/// topology has log nodes there that are not spares.
 fn without_spares(
     joining: &[LogNode],
     members: &[Member],

@@ -15,18 +15,18 @@ use std::collections::BTreeSet;
 /// How the entries of a view relate to a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// The log has them, or had them before it was truncated.
+    /// The log has the view's entries, or had them before it was truncated.
     Within,
     /// The view's entries are of the log's epoch, and the log lacks the last ones, or may have
     /// others in their place.
     Ahead,
-    /// An earlier recovery or restore has not kept the last ones.
+    /// An earlier recovery or restore has not kept the view's last entries.
     Lost,
     /// The view's entries are of another log, a newer epoch, or another branch.
     Apart,
 }
 
-/// The views that have data, beside the newest log.
+/// The views that have data, each with its relation to the newest log.
 pub(super) struct Copies<'a> {
     has_views: bool,
     log: Option<&'a LogNodeState>,
@@ -40,18 +40,19 @@ pub(super) struct Copies<'a> {
 pub(super) struct WholeVersion {
     pub version: Version,
     pub log: Option<LogIdentity>,
-    /// The command format in force there; none if a view that has the version is of an older
-    /// release.
+    /// The command format in force at this version; none if a view that has the version is of an
+    /// older release.
     pub format: Option<u16>,
-    /// The nodes that have a part of it.
+    /// The view nodes that hold a part of this version.
     pub views: Vec<Name>,
-    /// Whether it is of another history than the log.
+    /// Whether this version belongs to another history than the log.
     pub is_apart: bool,
 }
 
 impl<'a> Copies<'a> {
-    /// `committed` is what log nodes know. A log that `has_majority` has every entry that was ever
-    /// committed in it.
+    /// Relates each view of the survey to `log`. `committed` is the newest index that a log node
+    /// knows to be committed. A log that `has_majority` has every entry that was ever committed in
+    /// it.
     pub fn new(
         survey: &'a Survey,
         log: Option<&'a LogNodeState>,
@@ -176,14 +177,15 @@ impl<'a> Copies<'a> {
         Some(WholeVersion {
             version: Version { epoch: status.info.epoch?, index },
             log: having(index).find_map(|view| view.place.log),
-            // Formats only rise, so none of these is older than the one at the index.
+            // Formats only rise, so no view's format is older than the format at the index.
             format: having(index).map(|view| view.place.format).min().flatten(),
             views: nodes_of(having(index)),
             is_apart: false,
         })
     }
 
-    /// Views that do not know their log count for any.
+    /// The newest version that the views of one history hold whole. A view that does not know the
+    /// identity of its log counts for any log.
     fn newest_whole(
         &self,
         epoch: Epoch,

@@ -1,10 +1,10 @@
 //! When a node with damaged files may [rebuild](super::rebuild) its log without an operator.
 //!
 //! Its files may hold the last copy of some entries, which a recovery would need. So it waits until
-//! the cluster [can do without it](beam_control::redundancy), and the log of the leader is sound. A
-//! node that still votes also waits until it is the only one that would be missing.
+//! the cluster [can do without it](beam_control::redundancy), and the log of the leader is intact.
+//! A node that still votes also waits until it is the only one that would be missing.
 //!
-//! The leader may have damage that nobody has found yet. The copy would then never end, and the
+//! The leader may have damage that no read has found yet. The copy would then never end, and the
 //! vote would be lost. So the leader first reads its whole log.
 
 use beam_control::redundancy::{Goal, LogSurvey, Voters};
@@ -17,7 +17,7 @@ use beam_wire::{Code, LogIndex, Name};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The pause between two attempts.
+/// The pause between two calls of [`permit_rebuild`].
 pub const TRY_EVERY: Duration = Duration::from_secs(2);
 /// The time limit of one [`LogScan`].
 const SCAN_WITHIN: Duration = Duration::from_secs(30);
@@ -53,7 +53,8 @@ pub async fn permit_rebuild(
         }
     };
 
-    // A scan or an announcement that is bound to fail would only burden the others.
+    // Check the cheap conditions first: a scan or an announcement that is bound to fail would only
+    // burden the other nodes.
     let source = check_others(env, log, me, service, Goal::Newest).await?;
     permit().await?;
     source.scan(env, log).await?;
@@ -90,7 +91,7 @@ impl Source {
         while call.from <= call.to {
             match log.scan(&self.leader, &call, env.now() + SCAN_WITHIN).await {
                 Ok(next) => call.from = next,
-                // A leader of 0.3.0.
+                // A leader that runs 0.3.0 cannot scan its log.
                 Err(error) if error.code == Code::UnknownKind => break,
                 Err(error) => return Err(format!("{} cannot read its log: {error}", self.leader)),
             }
@@ -113,7 +114,8 @@ async fn check_others(
     Ok(Source { leader, committed: goal.index })
 }
 
-/// Returns the leader.
+/// Decides whether the node `me` may give up its log now. Returns the leader, whose log it would
+/// copy, or why the node must wait.
 fn decide(me: &Name, service: Service<'_>, voters: Voters<'_>) -> Result<Name, String> {
     let leader = voters.leader().ok_or("the other log nodes have no leader")?;
     if leader.info.members.iter().all(|member| member.node != *me) {

@@ -51,8 +51,8 @@ impl<'a> Logs<'a> {
         };
         let all: Vec<Responding<'a>> = survey.nodes.iter().filter_map(responding).collect();
         let with_log = || all.iter().copied().filter(|node| node.epoch().is_some());
-        // openraft's order. One term can have two leaders, of which the one with the higher Raft id
-        // is the later.
+        // Rank the logs as openraft does. One term can have two leaders, of which the one with the
+        // higher Raft id is the later.
         let rank = |node: &Responding<'a>| {
             let leader = node.state.proof.last_leader;
             let newness =
@@ -72,8 +72,8 @@ impl<'a> Logs<'a> {
         self.all.iter().copied().filter(move |node| node.epoch().is_some() && node.epoch() == epoch)
     }
 
-    /// The nodes of an earlier epoch. One that has joined it, but has got no entry yet, refuses the
-    /// newer epoch like the others.
+    /// The nodes of an earlier epoch. A node that has joined such an epoch, but has got no entry
+    /// yet, refuses the newer epoch like the others.
     pub fn superseded(&self) -> impl Iterator<Item = Responding<'a>> {
         let epoch = self.newest.and_then(|newest| newest.epoch());
         self.all
@@ -82,13 +82,13 @@ impl<'a> Logs<'a> {
             .filter(move |node| node.info().epoch.is_some() && node.info().epoch < epoch)
     }
 
-    /// The last entry that one of them knows to be committed.
+    /// The last entry that a node of the newest epoch knows to be committed.
     pub fn committed(&self) -> LogIndex {
         self.current().filter_map(|node| node.info().committed).max().unwrap_or_default()
     }
 
     /// Why the log may still have its majority. None if the responding nodes can't form one, and
-    /// there is no sign of one elsewhere.
+    /// none of them has recently heard a leader that does not respond here.
     pub fn majority(&self) -> Option<NoRecovery> {
         let newest = self.newest?;
         for node in self.current() {

@@ -8,8 +8,9 @@
 //!   names;
 //! - a node that has lost data never votes again under its old Raft id.
 //!
-//! It never starts by itself: an operator runs `beam log recover` or `beam log rebuild`.
-//! It reads no bucket: `beam_backup::continuous::recovery` compares a plan with the backups.
+//! A recovery never starts by itself: an operator runs `beam log recover` or `beam log rebuild`.
+//! This module reads no bucket: `beam_backup::continuous::recovery` compares a plan with the
+//! backups.
 //!
 //! **A majority is lost.** A [`survey`] lists every copy. [`plan`] chooses among the [`logs`] and
 //! the views' [`copies`], and [`text`] explains the plan. [`recover`] accepts each node's part,

@@ -5,10 +5,10 @@
 //! id, the only member. Both count as committed. From then on this is a cluster with one member,
 //! like any other.
 //!
-//! It happens before the log is opened: by a [pending order](super::startup), or when a [backup is
-//! restored](super::restore). The metadata changes last, in one transaction. Until then the
-//! directory holds the old log, with additional entries at most, which the next attempt recognizes
-//! by their Raft id and removes.
+//! An epoch begins before the log is opened: by a [pending order](super::startup), or when a
+//! [backup is restored](super::restore). The metadata changes last, in one transaction. Until then
+//! the directory holds the old log, with additional entries at most, which the next attempt
+//! recognizes by their Raft id and removes.
 
 use crate::storage::error::StoreError;
 use crate::storage::files::change::{Change, EpochMetadata};

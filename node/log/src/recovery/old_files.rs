@@ -1,8 +1,8 @@
-//! The room of the files that an automatic rebuild sets aside.
+//! Frees the disk space of the files that an automatic rebuild has archived.
 //!
-//! A node keeps one generation of them, and only while its disk has room for the log. It deletes
-//! only those that a checksummed order names. So the files of a recovery, and those of
-//! `beam log rebuild`, stay until an operator deletes them.
+//! A node keeps one generation of these files, and only while its disk has room for the log. It
+//! deletes only the files that the *order* names, which is the checksummed file `aside-order`. So
+//! the files of a recovery, and those of `beam log rebuild`, stay until an operator deletes them.
 
 use super::damage::permit_deletion;
 use super::rebuild::unused_prefix;
@@ -18,7 +18,7 @@ use beam_wire::probe::{Bug, is_planted};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Has the prefix of the files that may be deleted.
+/// The order, which holds the name prefix of the files that may be deleted.
 const ORDER: MarkerFile = MarkerFile {
     name: "aside-order",
     temporary_name: "aside-order.new",
@@ -28,8 +28,8 @@ const ORDER: MarkerFile = MarkerFile {
 
 const CHECK_SPACE_EVERY: Duration = Duration::from_secs(1);
 
-/// Deletes the files of the last automatic rebuild, and lets those of the next one be deleted. Call
-/// it when the other voters can do without this node.
+/// Deletes the files of the last automatic rebuild, and orders that the files of the next rebuild
+/// may be deleted. Call it when the other voters can do without this node.
 pub fn make_way(disk: &dyn Disk) -> Result<(), StoreError> {
     delete(disk)?;
     ORDER.write(disk, &unused_prefix(disk)?)
@@ -58,8 +58,8 @@ fn delete(disk: &dyn Disk) -> Result<(), StoreError> {
     keep(disk)
 }
 
-/// Deletes the files when the disk runs short, unless repairs are paused or no sound log has their
-/// entries. Never returns.
+/// Deletes the archived files when the disk runs short of space, unless repairs are paused or no
+/// intact log has their entries. Never returns.
 pub(crate) async fn free_when_short(
     group: Group,
     store: LogStore,

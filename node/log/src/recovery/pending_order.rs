@@ -40,22 +40,22 @@ const FILE: MarkerFile = MarkerFile {
 /// An order. Variants are only ever added, at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PendingOrder {
-    /// As [`PendingOrder::ContinueLog`], from an older release, which took all entries for
-    /// committed.
+    /// Begin a new epoch with the log of this node, and count all its entries as committed. Only
+    /// older releases wrote this order; this one writes [`PendingOrder::ContinueLog`].
     BeginEpoch(BeginEpoch),
     /// Rename all files of the log, and start with an empty one.
     ArchiveLog(ArchiveLog),
     /// Begin a new epoch with the log of this node, as the only member. Its entries are known to be
     /// committed up to the index.
     ContinueLog(BeginEpoch, LogIndex),
-    /// Archive the log, and then do as [`PendingOrder::FoundLog`].
+    /// Archive the log, and then create a log that continues a version of the views.
     ReplaceLog(FoundLog),
-    /// Create a log that continues a version of the views. Whatever files of a log there are, an
-    /// interrupted attempt has left them.
+    /// Create a log that continues a version of the views. Any existing log files are left from an
+    /// interrupted attempt, and are removed.
     FoundLog(FoundLog),
 }
 
-/// See [`PendingOrder::ContinueLog`].
+/// An order to begin an epoch with this node as its only member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginEpoch {
     /// The token of the recovery plan.
@@ -67,7 +67,7 @@ pub struct BeginEpoch {
     pub raft_id: u64,
 }
 
-/// See [`PendingOrder::ArchiveLog`].
+/// An order to archive a log that a newer epoch has superseded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveLog {
     /// The token of the recovery plan. It is part of the new file names.
@@ -78,7 +78,7 @@ pub struct ArchiveLog {
     pub epoch: Epoch,
 }
 
-/// See [`PendingOrder::FoundLog`].
+/// An order to create a new log that continues a version of the views.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundLog {
     /// The plan, the log that it saw, and the new epoch.

@@ -1,4 +1,4 @@
-//! Decides how a database continues whose log has lost its majority. Data in, data out.
+//! Decides how a database continues whose log has lost its majority. No I/O.
 //!
 //! It continues from the newest version that is left whole. That is the end of the newest
 //! [log](super::logs), unless the [views](super::copies) hold a newer one: then a new log begins
@@ -34,9 +34,9 @@ pub struct Plan {
     pub token: u64,
     /// The epoch in which the log continues.
     pub epoch: Epoch,
-    /// What is kept.
+    /// The log or the version of the views that the epoch continues from.
     pub source: Source,
-    /// A node that is in the epoch, or will be.
+    /// The node that begins the epoch, or is in it already.
     pub founder: Name,
     /// What each node has to do, the founder first.
     pub orders: Vec<RecoverOrder>,
@@ -183,8 +183,8 @@ impl Planner<'_> {
                         && (index > copies.committed
                             || (index == copies.committed && !is_log_usable))
                 }
-                // An earlier recovery gave these entries up. That is undone only if it has left
-                // nothing whole.
+                // An earlier recovery gave these entries up. They are taken back only if the
+                // database cannot be built from the log.
                 Some(newest) if !whole.is_apart => {
                     !is_log_usable
                         && Some(index) > shared_up_to(&newest.state.reply.status.epochs, epoch)
@@ -198,7 +198,7 @@ impl Planner<'_> {
             .filter(is_newer)
             .max_by_key(|whole| (whole.version, whole.log));
         // The common past gives up all writes since an earlier recovery. Any view that is still to
-        // come may make that needless.
+        // come may make that loss unnecessary.
         let are_all_views_known =
             self.survey.silent_views.is_empty() && !self.survey.has_starting_views;
         if newest.is_none() && !is_log_usable && are_all_views_known {
@@ -222,7 +222,7 @@ impl Planner<'_> {
         })
     }
 
-    /// The newest log begins an epoch.
+    /// The plan in which the newest log begins an epoch.
     fn continue_log(&self, newest: Responding<'_>) -> Plan {
         let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
         let epoch = self.new_epoch(newest, None);
@@ -247,10 +247,10 @@ impl Planner<'_> {
         self.begin(newest, part, epoch, Source::Log { first, last, committed }, warnings)
     }
 
-    /// A new log begins after a version of the views.
+    /// The plan in which a new log begins after a version of the views.
     fn continue_views(&self, whole: &WholeVersion) -> Result<Plan, NoRecovery> {
         let WholeVersion { version, log, format, views, is_apart } = whole.clone();
-        // An empty node, if there is one: it has nothing to archive before the epoch exists.
+        // Prefer an empty node as the founder: it has nothing to archive before the epoch exists.
         let founder =
             self.logs.all.iter().copied().min_by_key(|node| (node.epoch().is_some(), node.name));
         let (founder, format) = founder.zip(format).ok_or(NoRecovery::OlderRelease { version })?;
@@ -307,7 +307,8 @@ impl Planner<'_> {
         Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings }
     }
 
-    /// The log works. What an earlier recovery or a restore has left to do, if anything.
+    /// The plan for a log that works: the steps that an earlier recovery or a restore has left
+    /// undone. None if there are no such steps.
     fn complete(&self, newest: Responding<'_>) -> Option<Plan> {
         let epoch = newest.epoch()?;
         let founder = newest.name.clone();
@@ -373,8 +374,8 @@ impl Planner<'_> {
         log_ends
     }
 
-    /// Sets the token, unless a node still has to carry out another plan. What changes without
-    /// affecting the plan is not included, such as the end of a log that works.
+    /// Sets the token, unless a node still has to carry out another plan. The token omits state
+    /// that changes without affecting the plan, such as the end of a log that works.
     fn with_token(&self, mut plan: Plan) -> Result<Plan, NoRecovery> {
         let ordered: Vec<_> = plan.orders.iter().map(|order| (&order.node, &order.seen)).collect();
         let token = hash(&(self.cluster, "plan", plan.epoch, ordered, &plan.joining));
@@ -398,7 +399,7 @@ fn log_node(node: Responding<'_>) -> LogNode {
     LogNode { node: node.name.clone(), datacenter: node.state.datacenter.clone() }
 }
 
-/// The warning about those of the views that have applied more than is kept.
+/// The warning about the views that have applied entries beyond `kept`, if there are any.
 fn going_back<'a>(views: impl Iterator<Item = &'a ViewData>, kept: LogIndex) -> Option<Warning> {
     let ahead: Vec<_> = views.filter(|view| view.place.version.index > kept).collect();
     let applied = ahead.iter().map(|view| view.place.version.index).max()?;

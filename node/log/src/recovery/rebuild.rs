@@ -24,8 +24,8 @@ pub struct Rebuilt {
 }
 
 /// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a
-/// crash no log opens in the directory until this is run again, which the start of the node does.
-/// An order of a recovery is withdrawn.
+/// crash no log opens in the directory until this function has run again, which the node does when
+/// it starts. A pending order of a recovery is withdrawn.
 pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
     let names = disk.list()?;
     if names.iter().any(|name| name == pending_order::PENDING) {

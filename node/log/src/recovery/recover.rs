@@ -159,7 +159,8 @@ async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
     Ok(())
 }
 
-/// `committed` is what other nodes know.
+/// Checks an order to begin an epoch with this node's log, and returns it in the form that is
+/// saved. `committed` is the newest index that other nodes know to be committed.
 async fn continue_log(
     log: &Log,
     order: &RecoverOrder,
@@ -189,7 +190,8 @@ fn begin(log: &Log, order: &RecoverOrder, epoch: Epoch) -> BeginEpoch {
     }
 }
 
-/// A log is archived only after another has superseded it: its node must confirm that.
+/// Checks an order to archive this node's log, and returns it in the form that is saved. `founder`
+/// must confirm that its epoch has begun, and supersedes this log.
 async fn archive_log(
     log: &Log,
     order: &RecoverOrder,
@@ -214,14 +216,15 @@ async fn archive_log(
     Ok(PendingOrder::ArchiveLog(ArchiveLog { token: order.token, seen: order.seen.clone(), epoch }))
 }
 
-/// Whether an epoch has begun from a version of the views. It then supersedes every log, whatever
-/// its history.
+/// Whether an epoch has begun from a version of the views. Such an epoch supersedes every log,
+/// whatever its history.
 async fn continues_views(log: &Log, founder: &Name, epoch: Epoch) -> bool {
     let asked = log.network.ask(founder, &LogProve { places: Vec::new() }, FOUNDER_TIMEOUT).await;
     asked.ok().and_then(|reply| reply.lineage?.base).is_some_and(|base| base.epoch == epoch)
 }
 
-/// Returns this node's epoch.
+/// Fails unless `new` is newer than this node's epoch. Returns this node's epoch, or 0 if it has
+/// none.
 fn check_newer(log: &Log, new: Epoch) -> Result<Epoch, RecoverError> {
     let own = log.readiness.store.epoch().unwrap_or(Epoch(0));
     if new > own { Ok(own) } else { Err(RecoverError::NotNewer { new, own }) }
@@ -233,8 +236,8 @@ async fn read_pending(log: &Log) -> Result<Option<PendingOrder>, RecoverError> {
     read.map_err(|e| RecoverError::Storage(e.to_string()))
 }
 
-/// Whether a client ever appended an entry. Only the first few entries are read: the first one of a
-/// client follows soon, and a truncated log had some.
+/// Whether a client ever appended an entry. Only the first few entries are read: a client's first
+/// entry comes early, and a truncated log has had such entries.
 async fn has_data(log: &Log) -> Result<bool, RecoverError> {
     /// More than the entries of the first elections.
     const CHECKED_MAX: u64 = 4096;

@@ -25,7 +25,8 @@ const RESTORED_TERM: u64 = 1;
 const STAGE: MarkerFile =
     MarkerFile { name: "restore", temporary_name: "restore.new", format: 1, if_damaged: "" };
 
-/// How far a node is with a restore that it carries out by itself. The file `restore` has it.
+/// How far a node is with a restore that it carries out by itself. The file `restore` keeps the
+/// stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     /// The log is being written, and of no use yet.
@@ -91,8 +92,9 @@ pub struct RestoredLog {
 }
 
 impl RestoredLog {
-    /// Creates the log on an empty disk. `epochs` began at one of the entries, or before the first.
-    /// `log` is the identity of the log that was backed up, if the backup knows it.
+    /// Creates the log on an empty disk. Each of the `epochs` began at one of the restored entries,
+    /// or before the first. `log` is the identity of the log that was backed up, if the backup
+    /// knows it.
     pub fn create(
         disk: Arc<dyn Disk>,
         options: StoreOptions,
@@ -122,8 +124,8 @@ impl RestoredLog {
     pub fn append(mut self, contents: Vec<EntryContent>) -> Result<Self, StoreError> {
         let mut entries = Vec::with_capacity(contents.len());
         for content in contents {
-            // Members that join learn of an epoch from the first entry with data after those that
-            // it has kept.
+            // Members that join learn of an epoch from the first entry with data after the entries
+            // that the epoch has kept.
             let has_data = matches!(content, EntryContent::Data { .. });
             let began = self.unannounced.pop_if(|start| has_data && start.kept.0 < self.next);
             let payload = match (content, began) {

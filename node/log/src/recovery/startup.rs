@@ -179,7 +179,8 @@ fn begin_epoch(
     Ok(done)
 }
 
-/// Nothing has read the new log while the order is pending, so each attempt begins again.
+/// Creates the log that continues a version of the views. Nothing reads the new log while the order
+/// is pending, so each attempt removes the files of the one before.
 fn found(
     disk: Arc<dyn Disk>,
     options: &StoreOptions,
@@ -214,7 +215,8 @@ fn archive(
     Ok(Outcome::Archived { files })
 }
 
-/// Whether a file is not one of the current log.
+/// Whether a file stays when the log is archived or replaced: the order, the reserve, or an
+/// archived file.
 fn is_outside_log(name: &str) -> bool {
     name == pending_order::PENDING || name == RESERVE || name.starts_with(ARCHIVE_PREFIX)
 }

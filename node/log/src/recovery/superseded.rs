@@ -2,9 +2,9 @@
 //!
 //! A recovery begins a new epoch without the nodes that did not respond. If they return, they may
 //! be a majority of the old epoch, and would accept writes that no other node has. So every log
-//! node asks the others for their epoch. Once one reports an epoch that continues its own, it
-//! refuses all calls except those that inspect it. Its log stays until `beam log recover` archives
-//! it.
+//! node asks the others for their epoch. Once another node reports an epoch that continues its own,
+//! the node refuses all calls except those that inspect it. Its log stays until `beam log recover`
+//! archives it.
 
 use crate::consensus::group::Group;
 use crate::consensus::network::Network;
@@ -30,7 +30,7 @@ pub(crate) struct Superseded(Sender<Option<NewerEpoch>>);
 /// A newer epoch that continues this node's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct NewerEpoch {
-    /// A node that is in it.
+    /// A node that is in the newer epoch.
     node: Name,
     epoch: Epoch,
     /// The last entry that both epochs have.

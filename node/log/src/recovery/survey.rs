@@ -25,7 +25,7 @@ pub struct Survey {
 pub struct LogNodeState {
     pub datacenter: Name,
     pub reply: LogRecoverReply,
-    /// With a standing for each of [`Survey::views`].
+    /// The node's lineage, and the standing of each of [`Survey::views`] in its log.
     pub proof: LogProveReply,
 }
 
@@ -34,17 +34,17 @@ pub struct LogNodeState {
 pub struct ViewData {
     pub node: Name,
     pub serves: Vec<Served>,
-    /// The last entry that it has applied. It has no format if an older release has applied
-    /// it. Such a view cannot continue without its log.
+    /// The last entry that the view has applied. The place has no format if an older release has
+    /// applied the entry. Such a view cannot continue without its log.
     pub place: Place,
-    /// The oldest index that it can read.
+    /// The oldest index that the view can read.
     pub oldest: LogIndex,
-    /// The index of its verdict checkpoint.
+    /// The index of the view's verdict checkpoint.
     pub checkpoint: LogIndex,
 }
 
 impl ViewData {
-    /// Whether it can read the version of an index.
+    /// Whether the view can read the version of an index.
     pub fn has(&self, index: LogIndex) -> bool {
         (self.oldest..=self.place.version.index).contains(&index)
     }

@@ -62,7 +62,7 @@ impl StoreError {
         }
     }
 
-    /// The I/O error that openraft expects.
+    /// Converts this error to an I/O error, which openraft expects from its store.
     pub(crate) fn to_io(&self) -> io::Error {
         let kind = match self {
             Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => e.kind(),
@@ -98,8 +98,8 @@ impl StoreError {
         }
     }
 
-    /// Whether the disk is full or has failed, and not the node's setup or the contents of its
-    /// files.
+    /// Whether the disk is full or has failed, as opposed to a fault in the node's setup or in the
+    /// contents of its files.
     pub fn is_disk_failure(&self) -> bool {
         match self {
             Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {

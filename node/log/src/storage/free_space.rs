@@ -12,12 +12,12 @@ use beam_wire::message::space::Room;
 /// What the free space of a disk allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SpaceStatus {
-    /// All writes.
+    /// All writes are allowed.
     #[default]
     Sufficient,
-    /// Replicated entries, but no proposals of clients.
+    /// Replicated entries are written, but proposals of clients are refused.
     Low,
-    /// Only what elects a leader or frees space.
+    /// Only the writes that elect a leader or free space are made.
     Exhausted,
 }
 

@@ -18,7 +18,8 @@ pub fn read(disk: &dyn Disk) -> Result<Option<Lineage>, StoreError> {
     FILE.read(disk)
 }
 
-/// Durable on return (on a simulated disk, once [`Disk::settled`] returns).
+/// Replaces the lineage. It is durable on return (on a simulated disk, once [`Disk::settled`]
+/// returns).
 pub fn write(disk: &dyn Disk, lineage: &Lineage) -> Result<(), StoreError> {
     FILE.write(disk, lineage)
 }

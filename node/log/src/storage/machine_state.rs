@@ -24,8 +24,8 @@ impl MachineState {
         self.memberships.iter().rev().find(in_force).cloned().unwrap_or_default()
     }
 
-    /// The state that a snapshot of an earlier entry would have. None if the membership there is
-    /// forgotten.
+    /// The state that a snapshot of an earlier entry would have. None if the membership at that
+    /// entry is no longer kept.
     pub fn rewound(&self, to: LogId) -> Option<MachineState> {
         let is_known = self.memberships.first().is_none_or(|oldest| *oldest.log_id() <= Some(to));
         is_known.then(|| MachineState {

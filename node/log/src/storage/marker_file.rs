@@ -17,7 +17,7 @@ use beam_disk::Disk;
 use beam_wire::codec;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// Format byte, then checksum.
+/// The size of the header: the format byte, then the checksum.
 const HEADER_BYTES: usize = 9;
 
 pub struct MarkerFile {

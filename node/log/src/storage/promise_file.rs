@@ -21,7 +21,8 @@ pub fn read(disk: &dyn Disk) -> Result<Option<Duration>, StoreError> {
     }
 }
 
-/// Durable on return (on a simulated disk, once [`Disk::settled`] returns).
+/// Records the longest promise of this process. The file is durable on return (on a simulated disk,
+/// once [`Disk::settled`] returns).
 pub fn write(disk: &dyn Disk, lasts: Duration) -> Result<(), StoreError> {
     FILE.write(disk, &lasts)
 }

@@ -39,7 +39,7 @@ impl ReadBudget {
         taken
     }
 
-    /// Takes all of some entries if they fit together, otherwise none.
+    /// Takes all `entries` if they fit together, and otherwise none. Returns whether it took them.
     pub fn take_all(&mut self, entries: &[Entry]) -> bool {
         let bytes = entries.iter().map(entry_bytes).sum::<usize>();
         let taken = bytes <= self.left;
@@ -51,8 +51,8 @@ impl ReadBudget {
     }
 }
 
-/// What an entry counts for where bytes are limited: its body, and 128 bytes for its origin and the
-/// rest.
+/// The size of an entry for all limits of bytes: its body, plus 128 bytes for its origin and other
+/// fields.
 pub fn entry_bytes(entry: &Entry) -> usize {
     const FIXED: usize = 128;
     match &entry.payload {

@@ -12,22 +12,22 @@ use std::io::ErrorKind;
 
 pub const RESERVE: &str = "reserve";
 
-/// The size of the file beside a small log, and the unit in which it grows: enough for the largest
+/// The size of the file for a small log, and the unit in which it grows: enough for the largest
 /// entry and the journal.
 const BYTES_MIN: u64 = 4 << 20;
-/// The size beside a large log: as much as may wait for the disk when it fills up.
+/// The size of the file for a large log: as much as may wait for the disk when it fills up.
 const BYTES_MAX: u64 = 64 << 20;
-/// Between both sizes, the file has this part of the log's.
+/// Between [`BYTES_MIN`] and [`BYTES_MAX`], the file has the log's size divided by this.
 const LOG_SIZE_DIVISOR: u64 = 4;
-/// The first step in which space is given back. Each further one doubles what is given back, but
-/// leaves half of the rest.
+/// The first step in which space is given back. Each further step doubles the total that is given
+/// back, but releases at most half of what is left, unless that is less than the first step.
 const STEP_BYTES: u64 = 256 << 10;
 
-/// See the top of this file.
+/// The current and the wanted size of the file `reserve`.
 #[derive(Debug)]
 pub struct ReserveFile {
     bytes: u64,
-    /// The size that it has while there is room. It does not fall when the log is truncated.
+    /// The size that the file has while there is room. It does not fall when the log is truncated.
     wanted_bytes: u64,
 }
 
@@ -80,7 +80,7 @@ impl ReserveFile {
         Ok(())
     }
 
-    /// Gives back some space. False if there is none left.
+    /// Gives back some space. Returns false if there is none left.
     pub fn release(&mut self, disk: &dyn Disk) -> Result<bool, StoreError> {
         self.refresh(disk)?;
         if self.bytes == 0 {
@@ -118,7 +118,8 @@ pub fn drawing_on_reserve<T>(
     }
 }
 
-/// A copy of the directory may have made the file sparse.
+/// The bytes that the file really occupies, or zero if it is missing. A copy of the directory may
+/// have made the file sparse.
 fn allocated(disk: &dyn Disk) -> Result<u64, StoreError> {
     match disk.len(RESERVE) {
         Ok(len) => Ok(len.min(disk.allocated(RESERVE)?)),

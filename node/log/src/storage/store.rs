@@ -52,8 +52,8 @@ const UNFLUSHED_BYTES_MAX: usize = 64 << 20;
 /// The delay before a read is repeated while the writer reopens a file after a full disk.
 const RETRY_READ_AFTER: Duration = Duration::from_millis(50);
 
-/// A disk hangs if one write takes this long. A healthy one writes the largest group of entries in
-/// a tenth of it, and a leader has another second to hand over.
+/// A disk hangs if one write takes this long. A healthy disk writes the largest group of entries in
+/// a tenth of this time, and a leader has another second to hand over.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 
 /// The positions of a log.
@@ -180,7 +180,7 @@ impl LogStore {
         self.shared.state().epoch
     }
 
-    /// Durable on return.
+    /// Sets the epoch. It is durable on return.
     pub async fn set_epoch(&self, epoch: Epoch) -> io::Result<()> {
         if self.epoch() != Some(epoch) {
             self.change(|_| Change::SaveEpoch(epoch)).await?;
@@ -234,9 +234,11 @@ impl LogStore {
         drop(self.shared.unflushed.acquire().await);
     }
 
+    /// Returns whether a leader's request with `data_bytes` of clients' entries is accepted now.
+    ///
     /// A full disk still accepts a few entries, since a truncation may follow them. They must be
-    /// written before that, and before the next vote. So they may take half of the space that is
-    /// left: the files need more than the entries.
+    /// written before that truncation, and before the next vote. So they may take only half of the
+    /// space that is left: the files need more space than the entries.
     fn admit(&self, data_bytes: u64) -> bool {
         let mut state = self.shared.state();
         let (status, space) = state.space;
@@ -277,7 +279,7 @@ impl LogStore {
         self.busy_for() >= HANGS_AFTER
     }
 
-    /// Whether openraft waits for a change to become durable. It does nothing else meanwhile.
+    /// Whether openraft waits for a change to become durable. openraft does nothing else meanwhile.
     pub fn is_awaited(&self) -> bool {
         self.shared.awaited.load(Ordering::Relaxed) > 0
     }
@@ -287,8 +289,8 @@ impl LogStore {
         self.shared.state().failure.clone()
     }
 
-    /// The newest entry that no other log node holds any more, nor any before it. This one may
-    /// remove them, too.
+    /// The entry up to which all other voters have truncated their logs. This node may remove those
+    /// entries, too.
     pub fn truncated_elsewhere(&self) -> Option<LogId> {
         self.shared.state().truncated_elsewhere
     }
@@ -297,18 +299,18 @@ impl LogStore {
         self.shared.state().truncated_elsewhere = Some(upto);
     }
 
-    /// The disk's space, at most a second ago.
+    /// The disk's free and total space, as measured at most a second ago.
     pub fn space(&self) -> DiskSpace {
         self.shared.state().space.1
     }
 
-    /// No later entry of this store has a marked fence. Entries that it has not appended since its
-    /// start count as marked.
+    /// An index after which no entry of this store is [marked](crate::types::is_marked). Entries
+    /// that the store has not appended since its start count as marked.
     pub fn newest_mark(&self) -> u64 {
         self.shared.state().newest_mark
     }
 
-    /// The time for the next stamps: that of a clock, unless the log has a slightly later one. A
+    /// The time for the next stamps: `clock`, unless the log has a slightly later time. A
     /// [setback](is_setback) shows in the stamps, so that a restore by time can refuse the times
     /// around it.
     pub fn advance_time(&self, clock: Timestamp) -> Timestamp {
@@ -347,7 +349,7 @@ impl LogStore {
         if index < state.first() { None } else { state.leaders.log_id(index) }
     }
 
-    /// The committed entries that a member lacks which has those up to `matched`.
+    /// The size and the age of the committed entries after `matched`, which a member still lacks.
     pub(crate) fn lag(&self, matched: u64) -> Lag {
         self.shared.state().commit_times.lag(matched, self.shared.env.now())
     }
@@ -406,13 +408,14 @@ impl LogStore {
         self.entries_or(from, to, max_bytes, on_failure).await
     }
 
-    /// As [`LogStore::entries`], for those that this node must apply. Damage ends the log role.
+    /// Reads entries that this node must apply, within the limits of [`LogStore::entries`]. The
+    /// node cannot do without them, so any damage ends the log role.
     async fn own_entries(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
         self.entries_or(from, to, max_bytes, |error| self.report_failure(error)).await
     }
 
-    /// As [`LogStore::entries`], but `on_failure` decides what follows from a failure of the disk,
-    /// or from damage.
+    /// Reads the entries within `from..=to` from the segments and the cache, up to `max_bytes` and
+    /// at least one. `on_failure` decides what follows from a failure of the disk, or from damage.
     async fn entries_or(
         &self,
         from: u64,
@@ -480,8 +483,9 @@ impl LogStore {
         }
     }
 
-    /// Judges by the voters in force at an entry, and the index from which on they are. None if the
-    /// log has no such entry any more, or they are not known yet.
+    /// Calls `judge` with the index of the membership in force at the entry `at`, and with its sets
+    /// of voters. Returns none if `at` is neither the last entry nor in the cache, or if the
+    /// membership is not known yet.
     pub(crate) fn with_voters<T>(
         &self,
         at: LogId,
@@ -495,8 +499,8 @@ impl LogStore {
         judge(since, membership.get_joint_config())
     }
 
-    /// The origins of the entries within `from..=to`. Returns false, and gives none, unless all are
-    /// still in memory.
+    /// Calls `each` with the index and origin of each client's entry within `from..=to`. Returns
+    /// false without any call unless all these entries are still in memory.
     pub(crate) fn for_each_origin(
         &self,
         from: u64,
@@ -511,8 +515,8 @@ impl LogStore {
         self.shared.state().segments.len()
     }
 
-    /// Damage ends the writer, and with it the log role: other parts of the disk may be damaged,
-    /// too.
+    /// Records a failed read, and returns its I/O error. Damage also ends the writer, and with it
+    /// the log role: other parts of the disk may be damaged, too.
     fn report_failure(&self, error: StoreError) -> io::Error {
         let reported = error.to_io();
         let mut state = self.shared.state();
@@ -544,8 +548,8 @@ impl LogStore {
         }
     }
 
-    /// The caller holds the lock of `state`, which keeps requests in the order of the changes to
-    /// it.
+    /// Sends a request to the writer. The caller holds the lock of `state`, which keeps requests in
+    /// the order of the changes to the state.
     fn send(&self, state: &State, request: Request) -> io::Result<()> {
         match &state.ended {
             None => self.requests.send(request).map_err(|_| state.ended_error()),

@@ -27,7 +27,7 @@ pub struct Verified {
     pub entries: u64,
     /// The last intact entry.
     pub last: Option<LogId>,
-    /// What is damaged.
+    /// The damaged or missing parts, in the order in which they were found.
     pub damages: Vec<Damage>,
 }
 
@@ -69,7 +69,7 @@ pub fn verify(
         Ok(opened) => opened,
         Err(e) => return verified.add_damage(e).map(|()| verified),
     };
-    // Older metadata would have a sealed segment opened for writing.
+    // Check this first: with outdated metadata, a sealed segment would be opened for writing.
     if let Err(e) = check_unlisted(&disk, &metadata) {
         return verified.add_damage(e).map(|()| verified);
     }
@@ -92,7 +92,7 @@ pub fn verify(
 }
 
 impl Verified {
-    /// Returns other errors than damage.
+    /// Adds an error to the report if it is damage, and returns any other error.
     fn add_damage(&mut self, e: StoreError) -> Result<(), StoreError> {
         match e {
             StoreError::Corrupt { file, why } => {

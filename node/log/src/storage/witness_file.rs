@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 const FILE: MarkerFile =
     MarkerFile { name: "witness", temporary_name: "witness.new", format: 1, if_damaged: "" };
 
-/// By Raft id.
+/// The highest vote and committed index that each other member is known to have had, by its Raft
+/// id.
 pub type Remembered = BTreeMap<u64, Promised>;
 
 /// Reads the file. Nothing is remembered if it is absent.

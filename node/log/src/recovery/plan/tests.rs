@@ -34,7 +34,7 @@ enum Command {
         committed: u64,
         #[arg(key)]
         first: Option<u64>,
-        /// Where its epoch began: the last entry that was kept.
+        /// Where the node's epoch began: the last entry that was kept.
         #[arg(key)]
         kept: Option<u64>,
         /// The node leads, and a majority responded this long ago.
@@ -44,15 +44,16 @@ enum Command {
         leader: Option<String>,
         #[arg(key)]
         leader_ms: Option<u64>,
-        /// The voters it knows: `a,b,c`, or two sets while the membership changes: `a,b,c/d,e`.
+        /// The voters that the node knows: `a,b,c`, or two sets while the membership changes:
+        /// `a,b,c/d,e`.
         #[arg(key)]
         voters: Option<String>,
         #[arg(key)]
         raft_id: Option<u64>,
-        /// The token of a plan that it has not carried out yet.
+        /// The token of a plan that the node has not carried out yet.
         #[arg(key)]
         pending: Option<String>,
-        /// The leader that appended its last entry.
+        /// The leader that appended the node's last entry.
         #[arg(key)]
         by: Option<String>,
     },
@@ -69,7 +70,7 @@ enum Command {
         epoch: Option<u64>,
         #[arg(key)]
         oldest: Option<u64>,
-        /// The leader of term 4 that appended its last entry.
+        /// The leader of term 4 that appended the view's last entry.
         #[arg(key)]
         by: Option<String>,
         /// The view is of an older release.
@@ -126,7 +127,8 @@ impl Survey {
         text.replace(&format!("in epoch {}.", plan.epoch), "in a new epoch.")
     }
 
-    /// The standings of views follow from their indexes.
+    /// What a node reports to the survey. The standing of each view is derived from the view's
+    /// epoch and index.
     fn state(&self, node: &Name) -> Result<LogNodeState, String> {
         let reply = self.replies.get(node).cloned().ok_or("timeout")?;
         let LogStatusReply { info, last_term, epochs, .. } = reply.status.clone();

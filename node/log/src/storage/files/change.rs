@@ -17,7 +17,7 @@ pub enum Change {
     /// The newest entry known to be committed. Durable with a later change, or after
     /// [`Change::Save`].
     SaveCommitted(LogId),
-    /// Durable with a later change, or after [`Change::Save`].
+    /// The state of the state machine. Durable with a later change, or after [`Change::Save`].
     SaveMachine(Arc<MachineState>),
     /// Makes all earlier changes durable.
     Save,
@@ -37,7 +37,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// Whether this becomes durable with a later change.
+    /// Whether this change needs no write of its own, and becomes durable with a later change.
     pub fn can_wait(&self) -> bool {
         matches!(self, Self::SaveCommitted(_) | Self::SaveMachine(_))
     }

@@ -3,21 +3,21 @@
 //! A commit of redb writes several pages and makes the file longer, which the file system must
 //! record, too. The journal has its full size from the beginning, so an append overwrites a block
 //! and syncs it. Once the journal is full, or an append is large, all of its entries go to the
-//! segment, and it begins anew at its first block.
+//! segment, and the journal starts again at its first block.
 //!
-//! Each record names the one before it, so remains of earlier records are told from the end.
-//! Entries are only removed from the log after the journal was cleared ([`Journal::clear`]):
-//! whatever is left of it otherwise is also in the segments.
+//! Each record names the one before it, so the end of the journal can be found although old records
+//! remain behind it. Entries are only removed from the log after the journal was cleared
+//! ([`Journal::clear`]): so the entries of all remaining old records are also in the segments.
 //!
-//! Remains are read at every block, also in the middle of what was a body. So the journal takes no
-//! body that would pass for a record there.
+//! Old records are searched for at every block, also in the middle of what was a body. So the
+//! journal takes no body that would pass for a record there.
 //!
 //! A journal that has lost entries must not pass for an empty one, nor for one whose last append
 //! was torn. So:
 //!
-//! - The metadata has its size before it takes an entry. From then on, its first block always
-//!   begins with a record or a mark. Both headers lie within one sector, which a crash does not
-//!   tear.
+//! - The metadata has the journal's size before the journal takes an entry. From then on, the first
+//!   block always begins with a record or a mark. Both headers lie within one sector, which a crash
+//!   does not tear.
 //! - After each append, also to a segment, a mark follows the last record, and says where the log
 //!   ends. The mark is not synced: it outlives the process, and the next record overwrites it.
 
@@ -38,27 +38,28 @@ pub const JOURNAL: &str = "journal";
 /// The name of the journal until it is complete.
 pub const NEW_JOURNAL: &str = "journal.new";
 
-/// The entries of the journal take at most this part of its size, and those of one append half of
-/// that. Writing more of them to a segment would delay the next append noticeably. The rest of the
-/// journal is padding of small records.
+/// The journal's entries take at most its size divided by this, and the entries of one append half
+/// as much. Writing more entries to a segment at once would delay the next append noticeably. The
+/// rest of the journal is padding of small records.
 const FILLED_ONE_IN: usize = 4;
 
-/// See the top of this file.
+/// A preallocated file in which small appends become durable, and the entries that are only in that
+/// file.
 pub struct Journal {
     disk: Arc<dyn Disk>,
-    /// The size of a new file in blocks. Without any, all appends go to the segments.
+    /// The size of a new file in blocks. If it is zero, all appends go to the segments.
     blocks: u32,
     file: Option<JournalFile>,
     /// Entries that are in no segment.
     entries: Vec<Entry>,
-    /// What they take in memory.
+    /// The size of `entries`, as [`entry_bytes`] counts it.
     bytes: usize,
 }
 
 struct JournalFile {
     file: DiskFile,
     blocks: u32,
-    /// Where the next record begins.
+    /// The block at which the next record begins.
     next: u32,
     /// The checksum of the last record.
     previous: Checksum,
@@ -76,8 +77,9 @@ pub struct FoundJournal {
 }
 
 impl FoundJournal {
-    /// Reads the journal. `listed_blocks` is its size according to the metadata, or zero if that
-    /// needs none. `known` is the newest entry that is in a segment or was removed.
+    /// Reads the journal. `listed_blocks` is its size according to the metadata, or zero if the
+    /// metadata requires no journal. `known` is the newest entry that is in a segment or was
+    /// removed.
     pub fn read(
         disk: &dyn Disk,
         listed_blocks: u32,
@@ -118,7 +120,8 @@ impl FoundJournal {
 }
 
 impl Journal {
-    /// Continues a journal, once the whole log is known to be sound. A new file gets `bytes`.
+    /// Continues a journal, once the whole log is known to be intact. `bytes` is the size of the
+    /// file if one has to be created.
     pub fn open(disk: Arc<dyn Disk>, bytes: u64, found: FoundJournal) -> Result<Self, StoreError> {
         let blocks = u32::try_from(bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
         let mut journal = Self { disk, blocks, file: None, entries: Vec::new(), bytes: 0 };
@@ -138,8 +141,8 @@ impl Journal {
             named(file.file.write(0, &contents.0[..next as usize * BLOCK_BYTES]))?;
             named(file.file.sync_data())?;
         }
-        // Remains of an append that a crash has interrupted: they must not be taken for damage
-        // later.
+        // Erase the remains of an append that a crash has interrupted, so that they are not taken
+        // for damage later.
         if contents.records(next).any(|record| is_after(&record, found.last)) {
             file.clear_from(next)?;
         }
@@ -167,8 +170,8 @@ impl Journal {
         &self.entries
     }
 
-    /// Makes entries durable. False if there is no room for them, if a segment takes them faster,
-    /// or if a body would pass for a record.
+    /// Makes entries durable. Returns false and writes nothing if there is no room for them, if a
+    /// segment takes them faster, or if a body would pass for a record.
     pub fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
         let bytes: usize = entries.iter().map(entry_bytes).sum();
         let bytes_max = (self.blocks as usize * BLOCK_BYTES / FILLED_ONE_IN).max(BLOCK_BYTES);
@@ -183,8 +186,8 @@ impl Journal {
         Ok(is_appended)
     }
 
-    /// All entries are in the segments now. `appended` is the last one, unless the journal has had
-    /// it.
+    /// Notes that all entries are in the segments now. `appended` is the index of the last entry if
+    /// that went to a segment directly, without passing the journal.
     pub fn set_written(&mut self, appended: Option<u64>) -> Result<(), StoreError> {
         self.entries.clear();
         self.bytes = 0;
@@ -196,7 +199,7 @@ impl Journal {
         }
     }
 
-    /// The entries up to an index are removed.
+    /// Forgets the entries up to an index, which a truncation has removed.
     pub fn remove_up_to(&mut self, index: u64) {
         self.entries.retain(|entry| entry.log_id.index > index);
         self.bytes = self.entries.iter().map(entry_bytes).sum();
@@ -279,7 +282,8 @@ fn named<T>(result: io::Result<T>) -> Result<T, StoreError> {
 /// The contents of the file.
 struct Contents(Bytes);
 
-/// What a journal holds beyond what is known.
+/// The result of reading the chain of records: the entries that are in no segment, and where the
+/// chain continues.
 #[derive(Default)]
 struct Replay {
     entries: Vec<Entry>,
@@ -296,7 +300,7 @@ impl Contents {
         decode_record(&self.0.slice(block as usize * BLOCK_BYTES..))
     }
 
-    /// Everything from a block on that is an intact record, connected or not.
+    /// All intact records from a block on, whether or not they continue the chain.
     fn records(&self, from: u32) -> impl Iterator<Item = Record> {
         (from..self.blocks()).filter_map(|block| self.record(block))
     }
@@ -348,7 +352,8 @@ impl Contents {
                 entries.push(entry);
             }
         }
-        // A record that was written when this one was durable, with entries that are nowhere else.
+        // The block at which the chain ends is damaged if a later record was written when that
+        // block was durable, and has entries that are nowhere else.
         if self.records(next).any(|later| later.durable > next && is_after(&later, last)) {
             let after = last.map_or("all".into(), |last| format!("those after {last}"));
             let why = format!("its block {next} is damaged: entries are missing ({after})");

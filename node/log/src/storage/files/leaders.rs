@@ -21,7 +21,7 @@ impl Leaders {
         &self.0
     }
 
-    /// Adds the next entry, or a later one of the same leader as all entries between.
+    /// Adds the next entry. Entries may be skipped if they have the same leader as `entry`.
     pub fn push(&mut self, entry: LogId) {
         match self.0.last_mut() {
             Some(last) if last.leader_id == entry.leader_id => *last = entry,
@@ -29,7 +29,7 @@ impl Leaders {
         }
     }
 
-    /// The entries from an index on are removed.
+    /// Forgets the entries from an index on.
     pub fn remove_from(&mut self, index: u64) {
         let kept = self.0.partition_point(|id| id.index < index);
         let Some(removed) = self.0.drain(kept..).next() else { return };
@@ -39,7 +39,7 @@ impl Leaders {
         }
     }
 
-    /// The entries up to an index are removed.
+    /// Forgets the entries up to an index.
     pub fn remove_up_to(&mut self, index: u64) {
         self.0.drain(..self.0.partition_point(|id| id.index <= index));
     }
@@ -56,8 +56,8 @@ impl Leaders {
         self.0.iter().filter(within).copied().chain([last]).collect()
     }
 
-    /// Adds the entries of these segments up to an index, as far as they are not known. Reads about
-    /// log₂ of their number for each leader.
+    /// Finds the leaders of the entries up to `upto` that are not known yet, by binary search in
+    /// the segments. For n entries, reads about log₂ n of them for each leader.
     pub fn search(&mut self, segments: &[Arc<Segment>], upto: u64) -> Result<(), StoreError> {
         let Some(begin) = segments.first().map(|segment| segment.record.first) else {
             return Ok(());

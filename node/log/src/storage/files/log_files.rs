@@ -33,7 +33,7 @@ pub struct LogFiles {
     metadata_file: MetadataFile,
     metadata: Metadata,
     segment_bytes: u64,
-    /// As listed in the metadata.
+    /// The segments that the metadata lists, in the same order.
     segments: Vec<Arc<Segment>>,
     journal: Journal,
     /// The newest index in the segments.
@@ -101,7 +101,7 @@ impl LogFiles {
         self.metadata.machine.applied
     }
 
-    /// Whether a change is not durable yet that may be saved later.
+    /// Whether a committed or applied position has been set, and is not durable yet.
     pub fn is_unsaved(&self) -> bool {
         self.unsaved
     }
@@ -144,7 +144,7 @@ impl LogFiles {
         if self.journal.append(entries)? { Ok(()) } else { self.write_journal_and(entries) }
     }
 
-    /// Writes the journal's entries to the segments, and those that follow.
+    /// Writes the journal's entries to the segments, and then the entries `following`.
     fn write_journal_and(&mut self, following: &[Entry]) -> Result<(), StoreError> {
         if self.journal.entries().is_empty() {
             self.append_to_segments(following)?;
@@ -169,9 +169,10 @@ impl LogFiles {
         Ok(())
     }
 
-    /// Sets positions that may be saved later. Call it only after the entries that they name are
-    /// written: a new segment saves the metadata, and after a crash a position beyond the end of
-    /// the log would mean that entries were removed.
+    /// Sets the committed position and the state of the state machine, which the next save makes
+    /// durable. Call it only after the entries that they name are written: a new segment saves the
+    /// metadata, and after a crash a position beyond the end of the log would mean that entries
+    /// were removed.
     pub fn set_progress(&mut self, committed: Option<LogId>, machine: Option<&Arc<MachineState>>) {
         self.unsaved |= committed.is_some() || machine.is_some();
         self.metadata.committed = committed.or(self.metadata.committed);

@@ -2,8 +2,8 @@
 //!
 //! Each change is one transaction of a small redb file, which writes only the changed values.
 //!
-//! The last entries of the leaders have a table of their own. Its checksum includes that of the
-//! other one: if it doesn't fit, they are searched again.
+//! The last entries of the leaders have a table of their own. Its checksum covers the checksum of
+//! the table `meta`. If it does not match, the leaders are searched for in the segments again.
 //!
 //! Both tables map `&str` to `&[u8]`. Values are postcard unless stated otherwise;
 //! `format/raft_state.rs` specifies *log id*, *vote* and *members*. The table `meta` has these
@@ -64,8 +64,8 @@ use std::sync::Arc;
 pub const METADATA_FORMAT: u32 = 5;
 /// The format of a log that needs no journal, as after a clean stop. Version 0.3.0 opens it, too.
 pub const FORMAT_WITHOUT_JOURNAL: u32 = 4;
-/// The oldest format that it reads. Values that later formats have added are then as in an empty
-/// log.
+/// The oldest format that this version reads. Values that later formats have added are then as in
+/// an empty log.
 pub const METADATA_FORMAT_MIN: u32 = 1;
 pub const METADATA: &str = "meta";
 /// The name of the metadata file until its first commit is durable: an incomplete file must not
@@ -75,13 +75,13 @@ pub const NEW_METADATA: &str = "meta.new";
 type Table = TableDefinition<'static, &'static str, &'static [u8]>;
 const TABLE: Table = TableDefinition::new("meta");
 const LEADERS: Table = TableDefinition::new("leaders");
-/// A vote or a list of segments is some 100 bytes.
+/// The size of redb's cache for this file. A vote or a list of segments is some 100 bytes.
 const CACHE_BYTES: usize = 1 << 20;
 
 /// The contents of the metadata file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metadata {
-    /// Drawn at random when the directory was empty.
+    /// The node's Raft id, drawn at random when the directory was empty.
     pub raft_id: u64,
     pub cluster: Name,
     /// The epoch; none until this node knows that the cluster is initialised.
@@ -92,10 +92,10 @@ pub struct Metadata {
     /// The newest removed entry.
     pub purged: Option<LogId>,
     pub machine: Arc<MachineState>,
-    /// In the order of their entries. Only the last one is written to.
+    /// The segments, in the order of their entries. Only the last one is written to.
     pub segments: Vec<SegmentRecord>,
-    /// By number: all segments except the last one, and except those sealed by an earlier version
-    /// until they are first checked.
+    /// All segments except the last one, by number. Segments that an earlier version has sealed are
+    /// missing until they are first checked.
     pub sealed: BTreeMap<u64, SealedSegment>,
     /// The leaders of the entries in the sealed segments. Those that are missing, since an earlier
     /// version has written to the log, are searched for at the start.
@@ -134,7 +134,8 @@ pub struct SegmentRecord {
     pub first: u64,
 }
 
-/// A segment as it was sealed. The next start compares it, and need not open the file.
+/// The end and the size of a segment when it was sealed. A start checks these values, and need not
+/// open the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedSegment {
     /// The index of its last entry.
@@ -223,9 +224,9 @@ impl MetadataFile {
         let db = self.db.as_ref().expect("a file that could not be reopened is not saved to");
         guarded(METADATA, || {
             let mut write = db.begin_write().at(METADATA)?;
-            // Otherwise redb takes damage in the last commit before a crash for a torn write, and
-            // silently returns to the commit before: without the vote, or the segment, that this
-            // one has saved.
+            // Without two phases, redb takes damage in the last commit before a crash for a torn
+            // write, and silently returns to the commit before: without the vote, or the segment,
+            // that this one has saved.
             write.set_two_phase_commit(true);
             change(&write, TABLE, &self.written, &wanted)?;
             change(&write, LEADERS, &self.written_leaders, &leaders)?;
@@ -250,7 +251,8 @@ fn database(file: DiskFile, name: &str) -> Result<Database, StoreError> {
         .at(name)
 }
 
-/// The values of a table. Earlier versions have made only the first one.
+/// The values of a table. The table `leaders` may be missing, because earlier versions did not
+/// create it.
 fn values(read: &ReadTransaction, table: Table) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
     let table = match read.open_table(table) {
         Err(TableError::TableDoesNotExist(name)) if name == "leaders" => return Ok(BTreeMap::new()),

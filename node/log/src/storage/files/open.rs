@@ -1,5 +1,5 @@
-//! Opens the files of a log. Those that the metadata lists must be complete. A segment that it does
-//! not list is removed if the metadata has given it up, or if it is empty.
+//! Opens the files of a log. The files that the metadata lists must be complete. A segment that is
+//! not listed is removed if the metadata has given it up, or if it is empty.
 //!
 //! A node acknowledges what it finds here without writing it again. So each file that the last
 //! process was writing to is [reloaded](Disk::reload) before it is read.
@@ -91,7 +91,7 @@ fn open_files(
     {
         disk.remove(name)?;
     }
-    // A process that was killed may not have done this after it gave a file its name.
+    // A process that was killed may have renamed a file without syncing the directory.
     disk.sync_dir()?;
     let damage = check_files(&segments, &names, &metadata)?;
     for segment in segments.iter().filter(|s| !metadata.sealed.contains_key(&s.record.number)) {
@@ -137,7 +137,8 @@ pub fn check_unlisted(disk: &Arc<dyn Disk>, metadata: &Metadata) -> Result<(), S
     Ok(())
 }
 
-/// Opening a segment for writing changes its length, so only one that was never sealed is repaired.
+/// Whether a segment has no entries. Opening a segment for writing changes its length, so that is
+/// done only to repair a segment that was never sealed.
 fn is_empty(segment: &Segment) -> Result<bool, StoreError> {
     let range = match segment.index_range() {
         Err(StoreError::Corrupt { .. }) => {
@@ -151,7 +152,8 @@ fn is_empty(segment: &Segment) -> Result<bool, StoreError> {
 }
 
 /// Checks that each segment has a file, and each sealed one its size. Returns the first fault among
-/// the entries that this node has applied. It votes without those, so only other faults are errors.
+/// the entries that this node has applied. The node can vote without those entries, so only other
+/// faults are errors.
 fn check_files(
     segments: &[Arc<Segment>],
     names: &BTreeSet<String>,
@@ -180,8 +182,8 @@ fn is_applied(index: u64, metadata: &Metadata) -> bool {
     has_reached(metadata.machine.applied) && has_reached(metadata.committed)
 }
 
-/// Checks that the segments leave no gap, and returns the last entry. Opened are only the last
-/// segment, and those sealed by an earlier version, once.
+/// Checks that the segments leave no gap, and returns the last entry. Opens only the last segment
+/// and, once, each segment that an earlier version has sealed.
 fn check_segments(
     segments: &[Arc<Segment>],
     metadata: &mut Metadata,

@@ -1,7 +1,7 @@
 //! A segment: consecutive entries in one redb file. It is written to until it is full, then sealed.
 //!
-//! After a crash redb checks the whole file if it was open for writing. Only the last segment ever
-//! is.
+//! After a crash redb checks the whole file if it was open for writing. Only the last segment is
+//! ever open for writing.
 
 use super::metadata::SegmentRecord;
 use super::open::missing_file;
@@ -21,9 +21,10 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 const PREFIX: &str = "segment-";
 /// The name of a segment until its first commit is durable.
 const NEW_SEGMENT: &str = "segment.new";
-/// Holds a group commit of large entries; half of it buffers writes.
+/// The size of redb's cache for the segment that is written. It holds a group commit of large
+/// entries; half of it buffers writes.
 const WRITING_CACHE_BYTES: usize = 32 << 20;
-/// Readers go forward, and need each page once.
+/// The size of redb's cache for a sealed segment. Readers go forward, and need each page once.
 const SEALED_CACHE_BYTES: usize = 1 << 20;
 
 /// One segment, shared by readers and the writer.
@@ -35,8 +36,8 @@ pub struct Segment {
 
 enum File {
     Closed,
-    /// A write to it has failed, also one that opens or seals it. Only the writer may open it
-    /// again, since that repairs it. A reader would take its header for a damaged one.
+    /// A write to the file has failed, perhaps while the file was opened or sealed. Only the writer
+    /// may open it again, since that repairs it. A reader would take its header for a damaged one.
     Interrupted,
     Writing(Database),
     Sealed(ReadOnlyDatabase),
@@ -81,12 +82,12 @@ impl Segment {
         Ok(self.disk.list()?.contains(&name))
     }
 
-    /// The space that its file takes.
+    /// The disk space that is allocated to the segment's file.
     pub fn allocated_bytes(&self) -> Result<u64, StoreError> {
         Ok(self.disk.allocated(&self.file_name())?)
     }
 
-    /// The size of its file.
+    /// The length of the segment's file.
     pub fn file_bytes(&self) -> Result<u64, StoreError> {
         Ok(self.disk.len(&self.file_name())?)
     }
@@ -101,7 +102,7 @@ impl Segment {
         }
     }
 
-    /// Opens it for writing, and repairs it after a crash.
+    /// Opens the segment for writing, and repairs it after a crash.
     pub fn open_for_writing(&self) -> Result<(), StoreError> {
         let mut file = self.write_lock();
         if !matches!(*file, File::Writing(_)) {
@@ -111,7 +112,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Ends writing.
+    /// Closes the file cleanly if it is open for writing. Readers then open it read-only.
     pub fn seal(&self) -> Result<(), StoreError> {
         let mut file = self.write_lock();
         if matches!(*file, File::Writing(_)) {
@@ -169,7 +170,7 @@ impl Segment {
         Ok(written)
     }
 
-    /// Removes its entries from an index on.
+    /// Removes the segment's entries from an index on.
     pub fn remove_from(&self, index: u64) -> Result<(), StoreError> {
         self.write(|transaction, file| segment_rows::remove_from(transaction, file, index))
     }
@@ -188,12 +189,12 @@ impl Segment {
         })
     }
 
-    /// The indexes of its first and last entries.
+    /// The indexes of the segment's first and last entries, if it has any.
     pub fn index_range(&self) -> Result<Option<(u64, u64)>, StoreError> {
         self.read(|rows| rows.index_range())
     }
 
-    /// The lowest index after this one that can be read without the rows before it.
+    /// The lowest index above `after` that can be read without the rows before it.
     pub fn next_row(&self, after: u64) -> Result<Option<u64>, StoreError> {
         self.read(|rows| rows.next_row(after))
     }
@@ -280,7 +281,7 @@ impl Segment {
         })
     }
 
-    /// Verifies the whole file: new pages may depend on any old one.
+    /// Opens the file for writing, and verifies all of it: new pages may depend on any old page.
     fn open_writable(&self) -> Result<Database, StoreError> {
         let name = self.file_name();
         let file = self.disk.open(&name)?;
@@ -349,7 +350,7 @@ mod tests {
         segment.entries(0, 0, &mut ReadBudget::new(usize::MAX)).map(|entries| entries.len())
     }
 
-    /// A full disk would otherwise pass for a damaged file, and cost the node its place.
+    /// A full disk would otherwise pass for a damaged file, and cost the node its vote.
     #[test]
     fn an_interrupted_write_is_no_damage() {
         with_segment(|_, segment| {

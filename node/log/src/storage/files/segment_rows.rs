@@ -48,7 +48,8 @@ pub fn append(
     Ok((count, bytes))
 }
 
-/// Removes the entries from an index on. The rest of a run is written again.
+/// Removes the entries from an index on. If the index lies within a run, the run's earlier entries
+/// are written again.
 pub fn remove_from(
     transaction: &WriteTransaction,
     file: &str,
@@ -109,7 +110,7 @@ impl<'a> Rows<'a> {
         Ok(first.zip(last))
     }
 
-    /// The lowest index after this one at which a single entry or a run begins.
+    /// The lowest index above `after` at which a single entry or a run begins.
     pub fn next_row(&self, after: u64) -> Result<Option<u64>, StoreError> {
         if let Some(singles) = &self.singles
             && let Some(row) = singles.range(after + 1..).at(self.file)?.next()

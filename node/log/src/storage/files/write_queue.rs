@@ -3,7 +3,7 @@
 //!
 //! A change stays in the queue until it is made. When the disk is full, an interrupted change is
 //! repaired, and the rest waits until there is space. Repairs, truncations and [urgent
-//! changes](Change::is_urgent) take it from the reserve file.
+//! changes](Change::is_urgent) take space from the reserve file.
 
 use super::change::Change;
 use super::log_files::LogFiles;
@@ -25,7 +25,7 @@ pub struct WriteQueue {
     files: LogFiles,
     reserve_bytes: u64,
     reserve_file: ReserveFile,
-    /// In order, after those in `batch`.
+    /// The waiting changes in order. They follow the changes in `batch`.
     changes: VecDeque<Change>,
     batch: Batch,
     status: SpaceStatus,
@@ -96,7 +96,7 @@ impl WriteQueue {
         self.files.last_in_segments()
     }
 
-    /// Whether a change is not durable yet that may be saved later.
+    /// Whether a committed or applied position has been set, and is not durable yet.
     pub fn is_unsaved(&self) -> bool {
         self.files.is_unsaved()
     }
@@ -191,7 +191,7 @@ impl WriteQueue {
         if self.status != SpaceStatus::Sufficient {
             self.reserve_file.refresh(&*self.disk)?;
         }
-        // What the reserve file has given back is not there for clients.
+        // Space that the reserve file has released does not count as free for clients' entries.
         let free_bytes = self.space.free_bytes.saturating_sub(self.reserve_file.missing_bytes());
         self.status = self.status.next(DiskSpace { free_bytes, ..self.space }, self.reserve_bytes);
         Ok(())
@@ -210,7 +210,7 @@ impl WriteQueue {
             Err(e) => return Err(e),
         }
         // Repair at once, for readers of the last segment, and free space. If the disk is too full
-        // even for this, the next call does it.
+        // even for that, the next call tries again.
         match self.repair().and_then(|()| self.free_space()) {
             Err(e) if e.is_disk_full() => self.interrupted = true,
             Err(e) => return Err(e),
@@ -235,8 +235,8 @@ impl WriteQueue {
             _ => None,
         };
         let Some(upto) = self.changes.iter().filter_map(upto).max() else { return Ok(()) };
-        // A start applies the entries after the saved position again, so that must not lie before
-        // `upto`. The newest position may name entries that still wait.
+        // A start applies the entries after the saved position again, so that position must not lie
+        // before `upto`. The newest position may name entries that still wait.
         if self.files.applied() < Some(upto)
             && let Some(waiting) = self.waiting_machine()
         {

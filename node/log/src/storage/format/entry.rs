@@ -32,7 +32,7 @@ use std::collections::BTreeSet;
 
 /// The format of single entries. Earlier versions wrote them; this one only reads them.
 pub const ENTRY_FORMAT: u8 = 1;
-/// Format byte, then checksum.
+/// The size of a single entry's header: the format byte, then the checksum.
 const ENTRY_HEADER_BYTES: usize = 9;
 
 /// Why bytes are not a valid entry.

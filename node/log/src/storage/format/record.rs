@@ -25,8 +25,8 @@ use std::ops::Range;
 
 /// Records begin at multiples of this.
 pub const BLOCK_BYTES: usize = 4 << 10;
-/// Checksum, the checksum of the record before it, the index of the first entry, and how many
-/// blocks were durable before.
+/// The size of a record's header: its checksum, the checksum of the record before it, the index of
+/// the first entry, and the number of blocks that were durable before.
 const HEADER_BYTES: usize = 28;
 const PREVIOUS: Range<usize> = 8..16;
 const FIRST: Range<usize> = 16..24;
@@ -42,7 +42,7 @@ pub struct Record {
     pub previous: Checksum,
     /// The number of blocks that were durable before this record was written.
     pub durable: u32,
-    /// The number of blocks that it takes.
+    /// The number of blocks that this record takes.
     pub blocks: u32,
     pub entries: Vec<Entry>,
 }

@@ -25,7 +25,7 @@ use bytes::{Bytes, BytesMut};
 
 /// The format of runs that this version writes, and the only one that it reads.
 pub const RUN_FORMAT: u8 = 2;
-/// Format byte, checksum, and the number of bytes that follow.
+/// The size of a run's header: the format byte, the checksum, and the number of bytes that follow.
 pub const HEADER_BYTES: usize = 13;
 const CHECKSUM: std::ops::Range<usize> = 1..9;
 const LENGTH: std::ops::Range<usize> = 9..HEADER_BYTES;
@@ -43,7 +43,7 @@ const ROW_BYTES: usize = 4 + 10 + 4;
 pub struct Run {
     /// The number of entries.
     pub count: usize,
-    /// The value before the split.
+    /// The whole run, before it is split into pieces.
     pub bytes: Bytes,
 }
 

@@ -8,11 +8,12 @@ use tokio::time::Instant;
 
 /// Commits within this time share a run.
 const RUN_LASTS: Duration = Duration::from_millis(100);
-/// Above this number, the older runs are merged in pairs. The last 50 s stay as they are.
+/// Above this number of runs, the older runs are merged in pairs. The last 50 s stay as they are.
 const RUNS_MAX: usize = 1024;
 
 pub struct CommitTimes {
-    /// Never empty. The first run has all that was committed before the log was opened.
+    /// The runs, oldest first, and at least one. The first run has all entries that were committed
+    /// before the log was opened.
     runs: VecDeque<Run>,
     end: Offset,
 }
@@ -31,7 +32,7 @@ struct Offset {
 }
 
 impl CommitTimes {
-    /// For a log whose committed entries `first..next` have about this size.
+    /// Starts with a log whose committed entries `first..next` take about `bytes`.
     pub fn new(first: u64, next: u64, bytes: u64, now: Instant) -> CommitTimes {
         let run = Run { start: Offset { index: first.min(next), bytes: 0 }, committed_at: now };
         CommitTimes { runs: [run].into(), end: Offset { index: next, bytes } }
@@ -42,7 +43,8 @@ impl CommitTimes {
         self.end.index
     }
 
-    /// The further entries before `next` are committed, and have this size.
+    /// Records that the entries before `next` are committed now. `bytes` is the size of the newly
+    /// committed ones.
     pub fn advance(&mut self, next: u64, bytes: u64, now: Instant) {
         if next <= self.end.index {
             return;

@@ -20,7 +20,8 @@ pub struct Damage {
     pub finding: String,
 }
 
-/// The error of such a read. The log goes on.
+/// The error of a read that has met damage among committed entries. Only that read fails, and the
+/// log stays in service.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Unreadable(pub StoreError);
@@ -51,7 +52,8 @@ impl LogStore {
         }
     }
 
-    /// A scan has read these entries from the disk.
+    /// Clears the noted damage if it lies within `indexes`, which a scan has just read from the
+    /// disk.
     pub(super) fn note_intact(&self, indexes: Range<u64>) {
         self.shared.state().damage.take_if(|damage| indexes.contains(&damage.index));
     }

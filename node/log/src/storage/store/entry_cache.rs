@@ -96,8 +96,8 @@ impl EntryCache {
         self.range(index, index).next().map(|entry| entry.log_id)
     }
 
-    /// The origins of the entries within `from..=to`. Returns false, and gives none, if the first
-    /// is no longer cached.
+    /// Calls `each` with the index and origin of each client's entry within `from..=to`. Returns
+    /// false without any call if `from` is no longer cached.
     pub fn for_each_origin(
         &self,
         from: u64,

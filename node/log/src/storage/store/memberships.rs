@@ -1,5 +1,5 @@
-//! Which voters are in force at an entry, for those who judge the newest entries before they are
-//! committed.
+//! Which voters are in force at an entry, also at the newest entries, which the state machine has
+//! not applied yet. Counting a majority for such an entry needs its voters.
 
 use crate::storage::machine_state::MachineState;
 use crate::types::{Entry, Membership};
@@ -8,14 +8,14 @@ use openraft::EntryPayload;
 /// The memberships of the entries that were appended since the log was opened.
 #[derive(Debug)]
 pub struct Memberships {
-    /// The first of these entries. The state machine knows the memberships before, once it has
-    /// applied them.
+    /// The index from which on this list has seen every entry. The state machine knows the earlier
+    /// memberships, once it has applied them.
     seen_from: u64,
     appended: Vec<(u64, Membership)>,
 }
 
 impl Memberships {
-    /// The next entry has the index `next`.
+    /// An empty list, for a log whose next entry has the index `next`.
     pub fn new(next: u64) -> Self {
         Self { seen_from: next, appended: Vec::new() }
     }
@@ -26,13 +26,13 @@ impl Memberships {
         }
     }
 
-    /// Entries from an index on were removed.
+    /// Forgets the entries from an index on, which the log has removed.
     pub fn remove_from(&mut self, from: u64) {
         self.appended.retain(|(index, _)| *index < from);
         self.seen_from = self.seen_from.min(from);
     }
 
-    /// A snapshot has replaced all entries. The next one has the index `next`.
+    /// Forgets all entries, which a snapshot has replaced. The next entry has the index `next`.
     pub fn skip_to(&mut self, next: u64) {
         *self = Self::new(next);
     }

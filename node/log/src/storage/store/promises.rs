@@ -1,9 +1,9 @@
 //! The promises of this node to vote for no other leader for a time, on which [local
 //! reads](crate::local_reads) rest.
 //!
-//! The store keeps them, because every vote passes it: it saves that for another leader only when
-//! all promises have ended. A node that restarts has forgotten them, so it first waits for the
-//! length in its [file](promise_file).
+//! The store keeps the promises, because it saves every vote: it saves a vote for another leader
+//! only when all promises have ended. A node that restarts has forgotten its promises, so it first
+//! waits for the longest promise, which a [file](promise_file) records.
 
 use super::LogStore;
 use crate::storage::error::StoreError;
@@ -15,14 +15,16 @@ use beam_wire::probe::{Bug, is_planted};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// No promise is longer.
+/// The longest promise that a node gives.
 const LONGEST: Duration = Duration::from_secs(1);
 
-/// See the top of this file. The times are steady ones.
+/// This node's current promises to vote for no other leader.
 #[derive(Default)]
 pub struct Promises {
-    /// As the file says.
+    /// The longest promise that this process may give. The file `promise` records at least this
+    /// length.
     longest: Duration,
+    /// When the last promise ends, by the steady clock.
     until: Duration,
     /// The leader to which nothing is promised any more.
     abandoned: Option<Vote>,
@@ -30,9 +32,9 @@ pub struct Promises {
 
 /// The start of a process, which must keep the promises of the one before.
 pub struct Start {
-    /// The steady time at which the previous process had ended.
+    /// The steady time of this start. The previous process had ended by then.
     pub at: Duration,
-    /// For how long that process may have promised if it has left no file.
+    /// For how long the previous process may have promised if it has left no file.
     pub unrecorded: Duration,
     pub gives_promises: bool,
 }

@@ -23,10 +23,10 @@ const REQUEST_BYTES: usize = 128 << 10;
 /// The pause before replication tries damaged entries again.
 const READ_DAMAGED_EVERY: Duration = Duration::from_millis(100);
 
-/// How often a purge that takes long looks whether the disk is full or slow.
+/// How often a purge that takes long checks whether the disk is full or slow.
 const CHECK_PURGE_EVERY: Duration = Duration::from_millis(100);
-/// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and
-/// would lose its quorum.
+/// The longest time that a purge waits for one write of the disk. A leader sends no heartbeats
+/// meanwhile, and would lose its quorum.
 const PURGE_WAITS_MAX: Duration = Duration::from_millis(250);
 
 impl RaftLogReader<LogTypes> for LogStore {
@@ -51,10 +51,10 @@ impl RaftLogReader<LogTypes> for LogStore {
         Ok(self.shared.state().leaders.within(range.start().index, *range.end()))
     }
 
-    /// As many entries as fit into a replication request.
+    /// Reads as many entries as fit into a replication request.
     ///
     /// Any error would end openraft. At [damage](super::damage) this returns no entries instead,
-    /// for which openraft sends a heartbeat. The member gets them from the next leader.
+    /// for which openraft sends a heartbeat. The member gets the entries from the next leader.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let Some((from, to)) = first_and_last(&(start..end)) else { return Ok(Vec::new()) };
         match self.entries(from, to, REQUEST_BYTES).await {
@@ -94,8 +94,9 @@ impl RaftLogReader<LogTypes> for LogStore {
 }
 
 impl LogStore {
-    /// openraft reads an applied entry only at a start, for the id of the first one. That id is
-    /// known without the entry, so [damage](super::damage) to it must not cost the vote.
+    /// Reads an applied entry, or returns a blank entry with its id if it is damaged. openraft
+    /// reads an applied entry only at a start, for the id of the first one. That id is known
+    /// without the entry, so [damage](super::damage) to it must not cost the vote.
     async fn applied_entry(&self, index: u64) -> io::Result<Vec<Entry>> {
         match (self.entries(index, index, usize::MAX).await, self.log_id(index)) {
             (Err(error), Some(log_id)) if is_unreadable(&error) => {
@@ -147,7 +148,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
         Ok(())
     }
 
-    /// Durable with the next flush, or within 500 ms.
+    /// Notes the commit index. It becomes durable with the next flush, or within 500 ms.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
         let mut state = self.shared.state();
@@ -194,7 +195,8 @@ impl RaftLogStorage<LogTypes> for LogStore {
         state.time = state.time.max(entries.iter().rev().find_map(time_of).unwrap_or_default());
         for entry in &entries {
             let index = entry.log_id.index;
-            // After a snapshot, entries are missing.
+            // The first entry after a snapshot counts as marked: the entries before it were never
+            // seen here.
             if is_marked(entry) || state.purged.is_some_and(|id| id.index + 1 == index) {
                 state.newest_mark = state.newest_mark.max(index);
             }
@@ -225,8 +227,9 @@ impl RaftLogStorage<LogTypes> for LogStore {
         .await
     }
 
-    /// Durable on return, unless the disk is full or slow. openraft could do nothing else
-    /// meanwhile, and after a crash the entries are purged again.
+    /// Removes the entries up to `upto`. Waits until that is durable, unless the disk is full or
+    /// slow: openraft can do nothing else while it waits, and after a crash the entries are purged
+    /// again.
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         let purging = self.change(|state| {
             state.cache.remove_up_to(upto.index);

@@ -15,14 +15,16 @@ use crate::storage::read_budget::ReadBudget;
 use std::io;
 use std::time::Duration;
 
+/// The size of a *slice*, the entries that a scan reads at a time.
 const SLICE_BYTES: usize = 1 << 20;
-/// The slices of one call of [`LogStore::scan_now`].
+/// The number of slices that one call of [`LogStore::scan_now`] reads.
 const SLICES_AT_ONCE: usize = 16;
 /// The pause after each slice, so that a scan reads at most 20 MiB a second.
 const SLICE_PAUSE: Duration = Duration::from_millis(50);
-/// A scan waits no longer for the last segment to be sealed, and then reads the others.
+/// The longest time that a scan waits for the last segment to be sealed. After that, it reads only
+/// the other segments.
 const SEAL_WITHIN: Duration = Duration::from_secs(10);
-/// The first scan begins after this fraction of the interval, so that a node which restarts often
+/// The first scan begins after the interval divided by this, so that a node which restarts often
 /// scans, too.
 const FIRST_AFTER_ONE_IN: u32 = 24;
 /// A scan waits at entries that it cannot read, and tries them again after this time. A truncation
@@ -40,7 +42,8 @@ impl LogStore {
         }
     }
 
-    /// What the operator must know if a scan waits for another reason than damage.
+    /// Returns the warning for the status while a scan cannot read the log for another reason than
+    /// damage.
     pub(crate) fn scan_warning(&self) -> Option<String> {
         self.shared.state().scan_warning.clone()
     }
@@ -117,7 +120,7 @@ impl LogStore {
         };
         let Some(segment) = segments.first().cloned() else { return Ok(end) };
         let last = segments.get(1).map_or(end, |next| next.record.first) - 1;
-        // Otherwise, an earlier slice has evicted this segment.
+        // Only the first slice of a segment evicts that segment from the caches.
         let begins_segment = from <= segment.record.first || from < first;
 
         let shared = self.shared.clone();

@@ -47,7 +47,8 @@ pub struct State {
     pub leaders: Leaders,
     /// The latest time in a stamp that this node has appended or given out since its start.
     pub time: Timestamp,
-    /// See [`LogStore::newest_mark`](super::LogStore::newest_mark).
+    /// No entry after this index is marked: see
+    /// [`LogStore::newest_mark`](super::LogStore::newest_mark).
     pub newest_mark: u64,
     pub last: Option<LogId>,
     pub purged: Option<LogId>,
@@ -56,7 +57,7 @@ pub struct State {
     pub promises: Promises,
     pub epoch: Option<Epoch>,
     pub machine: Arc<MachineState>,
-    /// As they are on disk.
+    /// The segments that are on disk now, in order.
     pub segments: Vec<Arc<Segment>>,
     /// The newest index on disk.
     pub flushed: Option<u64>,
@@ -72,16 +73,16 @@ pub struct State {
     pub busy_since: Option<Instant>,
     /// The moving average of the times that writes have taken.
     pub usual_write_time: Duration,
-    /// All these times.
+    /// The distribution of the times that writes have taken.
     pub write_times: Histogram,
     /// The newest failure of the disk.
     pub failure: Option<Failure>,
-    /// See [`super::LogStore::damage`].
+    /// The damage that a read or a scan has found among committed entries.
     pub damage: Option<Damage>,
     pub commit_times: CommitTimes,
-    /// See [`super::LogStore::scan_warning`].
+    /// Why a scan cannot read the log, if the reason is not damage.
     pub scan_warning: Option<String>,
-    /// See [`super::LogStore::truncated_elsewhere`].
+    /// The entry up to which all other voters have truncated their logs.
     pub truncated_elsewhere: Option<LogId>,
     /// Incremented when entries are removed: a read that was running starts again.
     pub generation: u64,
@@ -94,7 +95,8 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Called by the writer when changes are durable.
+    /// Publishes the segments, the size and the flushed index after the writer has made changes
+    /// durable.
     pub fn set_written(&self, queue: &WriteQueue, bytes: u64) {
         let mut state = self.state();
         let segments = queue.segments();
@@ -111,14 +113,14 @@ impl Shared {
         }
     }
 
-    /// Called by the writer after each look at the disk.
+    /// Publishes the free space, each time the writer has measured it.
     pub fn set_space(&self, queue: &WriteQueue) {
         let mut state = self.state();
         state.space = queue.space();
         state.reserve_bytes = queue.reserve_file_bytes();
     }
 
-    /// Called by the writer when it ends.
+    /// Records why the writer has ended, so that all further calls fail.
     pub fn set_ended(&self, why: &str) {
         self.state().ended.get_or_insert(why.to_owned());
         // Appends that wait for the disk fail.
@@ -127,7 +129,7 @@ impl Shared {
 }
 
 impl State {
-    /// The writer has made changes durable in this time.
+    /// Records how long the writer has taken to make a group of changes durable.
     pub fn note_write(&mut self, took: Duration) {
         self.usual_write_time = (self.usual_write_time * 7 + took) / 8;
         self.write_times.record(took);

@@ -36,7 +36,7 @@ const GROUP_BYTES_MAX: usize = 16 << 20;
 pub struct Request {
     pub change: Change,
     pub report: Report,
-    /// The request's share of the bytes that may wait for the disk.
+    /// Counts the request's bytes against the limit of those that may wait for the disk.
     pub permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -66,8 +66,8 @@ impl Report {
 
 type Reports = Vec<(Report, Option<OwnedSemaphorePermit>)>;
 
-/// Makes the requested changes until a request closes it, until no handle is left, or until the
-/// disk fails: then the log role is out of service. While the disk is full it waits for space,
+/// Makes the requested changes until a request closes the log, until no handle is left, or until
+/// the disk fails: then the log role is out of service. While the disk is full it waits for space,
 /// without a limit.
 pub async fn write(
     env: Env,
