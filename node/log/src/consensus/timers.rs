@@ -51,9 +51,9 @@ const SLOW_EXCESS: Duration = Duration::from_secs(1);
 /// The timers and round trips that the topology sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimerSettings {
-    /// The heartbeat interval, from `[log] heartbeat`.
+    /// The heartbeat interval, from `[log] heartbeat_ms`.
     pub heartbeat: Option<Duration>,
-    /// The shortest and the longest election timeout, from `[log] election`.
+    /// The range of election timeouts, from `[log] election_min_ms` and `election_max_ms`.
     pub election: Option<(Duration, Duration)>,
     /// The round trips to the other log nodes, by the topology's `[[link]]`s.
     pub round_trips: BTreeMap<Name, Duration>,
