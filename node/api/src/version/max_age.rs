@@ -1,9 +1,9 @@
 //! Reads with a greatest age. While they arrive, this node keeps asking the log where it
-//! [ends](super::ends), so that they need not wait.
+//! [ends](super::tail_cache), so that they need not wait.
 
 use super::Versions;
-use super::ends::{Ends, Moment};
 use super::resolve::TAIL_TIMEOUT;
+use super::tail_cache::{Ends, Moment};
 use beam_wire::message::age::{Behind, Tail};
 use beam_wire::message::request::Bounded;
 use beam_wire::{CallError, Position, Version};

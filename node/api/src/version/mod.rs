@@ -1,21 +1,21 @@
 //! Which version a call reads, and whether the views keep up with the log.
 //!
 //! [`resolve`] turns a [`Position`](beam_wire::Position) into a version. For `Latest` it asks the
-//! log where it ends ([`latest`]); for all else it uses what the views report
+//! log where it ends ([`tail_batcher`]); for all else it uses what the views report
 //! ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds how old that may be. [`wait`]
 //! lets queries wait for views that are about to apply their version, and [`pressure`] slows or
 //! refuses writes when the views fall behind ([`lag`]). After a recovery or a restore, [`epoch`]
 //! translates older versions.
 
-mod ends;
 mod epoch;
 mod identity;
 mod lag;
-mod latest;
 mod max_age;
 mod pressure;
 mod progress;
 pub(super) mod resolve;
+mod tail_batcher;
+mod tail_cache;
 mod wait;
 
 use crate::admit::Admission;
@@ -24,11 +24,11 @@ use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::message::age::Tail;
 use beam_wire::{CallError, Name};
-use ends::Ends;
 use futures::future::BoxFuture;
-use latest::Latest;
 use progress::Progress;
 use std::sync::{Arc, Mutex};
+use tail_batcher::Latest;
+use tail_cache::Ends;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

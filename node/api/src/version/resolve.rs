@@ -1,7 +1,7 @@
 //! Which version a position means now.
 
 use super::Versions;
-use super::latest::Latest;
+use super::tail_batcher::Latest;
 use beam_fanout::position;
 use beam_fanout::position::Uncovered;
 use beam_remote::view::Views;
