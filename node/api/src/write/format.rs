@@ -1,5 +1,12 @@
 //! The command format in force, which decides what this node may append. Views know it, because
 //! they read the log.
+//!
+//! An api node also writes under older formats, and never raises the format by itself:
+//! - Only an admin may raise the format, and log nodes of 0.3.0 enforce that. If an api node
+//!   depended on raising it, writes would fail during the rolling upgrade of a cluster that has an
+//!   older format in force.
+//! - Raising it to format 3 shortens the history that users can read from a million entries to 24
+//!   hours. No node may decide that.
 
 use beam_engine::Conflicts;
 use beam_fanout::position;
