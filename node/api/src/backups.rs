@@ -1,7 +1,7 @@
 //! Reports the continuous backups, and waits until one of them has a version.
 //!
-//! While a backup's writer is down, each wait lasts until its deadline. So waits have limits of
-//! their own, and take neither the permits nor the streams that reads, writes and the status need.
+//! While a backup agent is down, each wait lasts until its deadline. So waits have limits of their
+//! own, and take neither the permits nor the streams that reads, writes and the status need.
 
 use crate::admit::Limit;
 use beam_remote::log::RemoteLog;
@@ -12,15 +12,16 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// All log nodes know the same backups, so a slow one is not worth a long wait.
+/// How long listing may take. All log nodes know the same backups, so a slow node is not worth a
+/// long wait.
 const LIST_WITHIN: Duration = Duration::from_millis(700);
-/// Calls of each kind at once: half of the streams of one connection, since all may come from one
-/// gateway.
+/// The limit on concurrent calls of each kind: half of the streams of one connection, since all may
+/// come from one gateway.
 const CALLS_MAX: usize = 512;
-/// The waits that have a stream to every log node. The others queue here.
+/// The limit on waits that hold a stream to every log node. Further waits queue on this node.
 const ASKING_MAX: usize = 64;
 
-/// See the top of this file.
+/// Answers the calls that list the backups or wait for one, each kind within its own limit.
 pub(crate) struct BackupCalls {
     env: Env,
     log: RemoteLog,
@@ -44,7 +45,8 @@ impl BackupCalls {
         }
     }
 
-    /// The continuous backups; with a version, once one of them has it.
+    /// Returns the continuous backups. With a version in `archived`, it first waits until one of
+    /// them has that version.
     pub async fn answer(
         &self,
         archived: Option<Version>,
@@ -68,7 +70,8 @@ impl BackupCalls {
             .map_err(|error| CallError { retry: Retry::Never, ..error })
     }
 
-    /// The caller is to get the reason, and not only its own timeout.
+    /// A deadline that leaves a tenth of the time for the reply, so that the caller gets the
+    /// reason, and not only its own timeout.
     fn shortly_before(&self, deadline: Instant) -> Instant {
         let now = self.env.now();
         now + deadline.saturating_duration_since(now).mul_f64(0.9)

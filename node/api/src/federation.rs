@@ -3,7 +3,7 @@
 //! A response is received whole, and then parsed on threads that may block. Both its bytes and its
 //! rows count against the memory of its request.
 
-use crate::admit::{Turn, Turns};
+use crate::admit::{FairPermit, FairSemaphore};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_engine::{Held, Memory, QueryError, Select, Selected, Solutions, Variable};
 use beam_rdf::read::{Allowance, Quad};
@@ -26,46 +26,48 @@ use tokio::time::Instant;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
-/// A call leaves this share of its request's time, so that a query can go on after a silent
-/// timeout.
+/// A call leaves this fraction of its request's remaining time unused, so that a query can go on
+/// after the timeout of a SILENT clause.
 const TIME_LEFT: f64 = 0.2;
 /// A compressed document may grow by this factor beyond the limit of responses.
 const EXPANSION_MAX: u64 = 4;
-/// Parsing so much takes some milliseconds.
+/// A document is parsed in parts of this size, each of which takes some milliseconds.
 const PART_BYTES: usize = 256 << 10;
-/// A server that asks for a pause gets a call so many more times.
+/// How often a call is repeated when the server asks for a pause.
 const RETRIES_MAX: usize = 3;
-/// The size of a query in a URL. Common servers refuse a request line of 8 KiB, not all of them
-/// with 414.
+/// The size limit of a query in a URL. Common servers refuse a request line of 8 KiB, not all of
+/// them with 414.
 const GET_BYTES_MAX: usize = 7000;
 
-/// What the requests of an api node share.
-pub(crate) struct Outside {
+/// The access to other servers, which all requests of an api node share.
+pub(crate) struct WebAccess {
     env: Env,
     topology: Option<LiveTopology>,
     current: Mutex<Arc<Allowed>>,
-    /// Requests that wait for other servers get only some of the slots.
-    turns: Turns,
+    /// Requests that wait for other servers may take only half of the node's slots.
+    permits: FairSemaphore,
 }
 
-/// A list with its own connections, so that none outlives a change of the list.
+/// The `[federation]` policy with its own HTTP client, so that no connection outlives a change of
+/// the allowed URLs.
 #[derive(Default)]
 struct Allowed {
     policy: Arc<Federation>,
     web: OnceCell<Web>,
 }
 
-impl Outside {
-    pub fn new(env: &Env, topology: Option<LiveTopology>, slots: usize) -> Outside {
-        Outside {
+impl WebAccess {
+    pub fn new(env: &Env, topology: Option<LiveTopology>, slots: usize) -> WebAccess {
+        WebAccess {
             env: env.clone(),
             topology,
             current: Mutex::default(),
-            turns: Turns::new(slots.div_ceil(2)),
+            permits: FairSemaphore::new(slots.div_ceil(2)),
         }
     }
 
-    /// Waits for the turn of a request that has SERVICE or LOAD.
+    /// Waits for a permit for a request that has SERVICE or LOAD, and returns the request's access
+    /// to other servers.
     pub async fn enter(
         &self,
         has_right: bool,
@@ -79,7 +81,8 @@ impl Outside {
                 "too many requests with SERVICE or LOAD run on this node",
             )
         };
-        let turn = self.env.timeout_at(deadline, self.turns.enter(tenant)).await.map_err(busy)?;
+        let permit =
+            self.env.timeout_at(deadline, self.permits.enter(tenant)).await.map_err(busy)?;
         let mut current = self.current.lock().expect("no holder panics");
         if let Some(topology) = self
             .topology
@@ -101,7 +104,7 @@ impl Outside {
             ignored_keys: Mutex::default(),
             calls: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
-            _turn: turn,
+            _permit: permit,
         }))
     }
 }
@@ -117,7 +120,7 @@ struct Calls {
     ignored_keys: Mutex<BTreeSet<String>>,
     calls: AtomicU64,
     bytes: AtomicU64,
-    _turn: Turn,
+    _permit: FairPermit,
 }
 
 /// A response with all of its body.
@@ -204,7 +207,8 @@ impl beam_engine::Web for Calls {
             )
             .holding_little_text();
             let _cancel = Cancel(allowance.clone());
-            let (number, released) = (self.env.random_u64(), allowance.clone());
+            let number = self.env.random_u64();
+            let released = allowance.clone();
             let quads = self
                 .env
                 .blocking(move || {
@@ -282,7 +286,7 @@ impl Calls {
         }
         let (time, limit) = (policy.timeout, "[federation] timeout_ms")
             .min((self.time_left(), "the timeout of the request"));
-        let late = |_| {
+        let timed_out = |_| {
             failure(format!(
                 "no complete answer within {:.1} s: ask for less, or raise {limit}",
                 time.as_secs_f64()
@@ -291,7 +295,7 @@ impl Calls {
         self.env
             .timeout(time, self.receive(url, query, memory))
             .await
-            .map_err(late)
+            .map_err(timed_out)
             .map_err(FetchError::Limit)?
     }
 
@@ -371,7 +375,8 @@ impl Drop for Cancel {
     }
 }
 
-/// Emits items, which come with their sizes, as a thread that may block has parsed them.
+/// Pulls items from a parser on a thread that may block, and emits them in parts of about
+/// [`PART_BYTES`]. Each item comes with its size in bytes.
 async fn in_parts<T: Send + 'static>(
     env: &Env,
     mut items: impl Iterator<Item = Result<(usize, T)>> + Send + 'static,
@@ -408,7 +413,8 @@ fn refusal(error: WebError) -> QueryError {
     }
 }
 
-/// No client repeats it, as it would after a failure of this cluster.
+/// The error for a failure of another server. It is not retryable, so that clients do not repeat
+/// the request as they would after a failure of this cluster.
 fn failure(why: impl ToString) -> QueryError {
     CallError::never(Code::Rejected, why.to_string()).into()
 }

@@ -1,7 +1,7 @@
 //! Streams all triples of a graph, in bounded memory, by its index or as an export reads them.
 
 use crate::admit::{DatabaseLimit, Limit};
-use crate::database::midway;
+use crate::database::dropped_midway;
 use crate::source::Sources;
 use crate::version::Versions;
 use crate::write::whole_graphs;
@@ -20,23 +20,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs of one database that are read at once. Each has the batches and the term cache of an
-/// export.
+/// The limit on graphs of one database that are read at once. Each read has the batches and the
+/// term cache of an export.
 const GRAPHS_MAX: usize = 16;
-/// A graph within these sizes takes so little that it is read even while those places are taken.
+/// A graph with at most this many bytes of terms is cheap, so it is read even while all
+/// [`GRAPHS_MAX`] slots are taken. `SMALL_GRAPHS_MAX` limits such reads.
 const SMALL_BYTES_MAX: usize = 256 << 10;
 const SMALL_GRAPHS_MAX: usize = 32;
 /// How long views may take to respond.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-/// The limit of the node, which has a reserve for other databases.
+/// The node's limit on reads of graphs. It is a quarter above that of one database, as a reserve
+/// for the other databases.
 pub(super) fn limit() -> Limit {
     Limit::new(GRAPHS_MAX + GRAPHS_MAX / 4, "graphs are already being read on this node", 100)
 }
 
-pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
+pub(super) fn limit_within(node_limit: &Arc<Limit>) -> DatabaseLimit {
     DatabaseLimit::of(
-        of_node,
+        node_limit,
         Limit::new(GRAPHS_MAX, "graphs of this database are already being read on this node", 100),
     )
 }
@@ -49,7 +51,7 @@ pub(super) fn small_limit() -> Limit {
     )
 }
 
-/// What readers of whole graphs need.
+/// Serves the reads of whole graphs of one database.
 pub(crate) struct Graphs {
     pub env: Env,
     pub versions: Arc<Versions>,
@@ -80,13 +82,14 @@ impl Graphs {
         };
 
         let wanted = Wanted { at: version, graphs, idle: IDLE_MAX };
-        let (Sources { fanout, terms, .. }, tally) = (&*self.sources, Tally::default());
+        let Sources { fanout, terms, .. } = &*self.sources;
+        let tally = Tally::default();
         let facts_fetched = match snapshot::graph_facts(&self.env, fanout, wanted, &tally) {
             Some(pages) => {
                 let batches = snapshot::pages_with_terms(&self.env, fanout, terms, wanted, pages);
-                send_indexed(call, version, batches).await.map_err(midway)?
+                send_indexed(call, version, batches).await.map_err(dropped_midway)?
             }
-            None => self.send_copied(call, wanted).await.map_err(midway)?,
+            None => self.send_copied(call, wanted).await.map_err(dropped_midway)?,
         };
         call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
     }
@@ -109,17 +112,19 @@ impl Graphs {
         Ok(source.terms_within(with_text.collect(), SMALL_BYTES_MAX).await?.is_some())
     }
 
-    /// Sends the head and the triples of a copy. Returns their number.
+    /// Reads a graph as an export does, and sends the head and the triples. Returns the number of
+    /// triples.
     async fn send_copied(
         &self,
         call: &mut Handle<ApiGraph>,
         wanted: Wanted,
     ) -> Result<u64, CallError> {
-        let (version, views) = (wanted.at, self.sources.fanout.views().clone());
+        let version = wanted.at;
+        let views = self.sources.fanout.views().clone();
         let (reading, mut batches) = snapshot::read(&self.env, views, wanted, drop).await?;
         call.reply(&QueryReply::Head { version, shape: Shape::Graph }).await?;
-        // The first triple may take a scan, which the client should not start on other api nodes,
-        // too.
+        // The first triple may take a scan. An empty chunk keeps the client from starting that scan
+        // on other api nodes, too.
         call.reply(&QueryReply::Triples(Vec::new())).await?;
         let sending = async {
             let mut sent = 0;
@@ -140,7 +145,8 @@ async fn send_indexed(
     mut batches: BoxStream<'_, Result<Batch, CallError>>,
 ) -> Result<u64, CallError> {
     // A version that cannot be read is refused before the head.
-    let (mut next, mut sent) = (batches.try_next().await?, 0);
+    let mut next = batches.try_next().await?;
+    let mut sent = 0;
     call.queue(&QueryReply::Head { version, shape: Shape::Graph })?;
     while let Some(batch) = next {
         sent += batch.facts.len() as u64;
@@ -151,7 +157,8 @@ async fn send_indexed(
 }
 
 async fn send(call: &mut Handle<ApiGraph>, Batch { facts, terms }: Batch) -> Result<(), CallError> {
-    let (mut triples, mut bytes) = (Vec::new(), 0);
+    let mut triples = Vec::new();
+    let mut bytes = 0;
     for fact in facts {
         let triple = [fact.subject, fact.predicate, fact.object].map(|id| terms[&id].clone());
         bytes += triple.iter().map(|term| size_of::<Term>() + text_bytes(term)).sum::<usize>();

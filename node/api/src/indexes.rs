@@ -1,11 +1,12 @@
-//! Tells the views which indexes to build. The definitions are facts, which only one partition has.
+//! Announces to the views which indexes to build. The definitions are facts, which only one
+//! partition has.
 //!
-//! That happens when a client asks for the progress, when a view has come or changed, when a search
-//! has missed an index, and from time to time. No answer depends on it: a view that has not heard
-//! of an index is scanned.
+//! Indexes are announced when a client asks for the progress, when a view has come or changed, when
+//! a search has missed an index, and from time to time. No answer depends on an announcement: a
+//! view that has not heard of an index is scanned.
 //!
-//! One look at the catalog shows which databases were written. An idle one without indexes costs no
-//! further call.
+//! One read of the catalog shows which databases were written. An idle database without indexes
+//! costs no further call.
 
 use crate::database::Databases;
 use crate::source::Sources;
@@ -25,19 +26,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it looks for changed views, and how often it tells all of them anyway.
+/// How often the node checks for changed views, and how often it announces to all views anyway.
 const CHECK_EVERY: Duration = Duration::from_secs(15);
-const TELL_EVERY: Duration = Duration::from_secs(600);
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(600);
 /// How long a view may take to answer. Missed indexes are not announced more often.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The databases whose indexes are announced at a time.
 const DATABASES_AT_ONCE: usize = 8;
 
-/// For each database that was announced: the index at which all views have heard that it has no
-/// indexes; else 0.
-type Told = BTreeMap<DatabaseId, LogIndex>;
+/// For each announced database, the log index at which all views have confirmed that it has no
+/// indexes; 0 if it has some, or if a view has not confirmed that.
+type IndexFreeAt = BTreeMap<DatabaseId, LogIndex>;
 
-/// What announcing needs.
+/// Reads the definitions of indexes, and sends them to the views.
 #[derive(Clone)]
 pub(crate) struct Announcer {
     pub env: Env,
@@ -67,11 +68,12 @@ impl Announcer {
         let nodes =
             BTreeSet::from_iter(sources.views.all().into_iter().map(|(address, _)| address.node));
         let answers =
-            join_all(nodes.iter().map(|node| self.tell(sources, node, request.clone()))).await;
+            join_all(nodes.iter().map(|node| self.announce_to(sources, node, request.clone())))
+                .await;
         Ok(AllIndexes { at, nodes: nodes.into_iter().zip(answers).collect() })
     }
 
-    async fn tell(
+    async fn announce_to(
         &self,
         sources: &Sources,
         node: &Name,
@@ -88,12 +90,13 @@ impl Announcer {
         replies.map_err(|_| "it does not answer")?.map_err(|error| error.to_string())
     }
 
-    /// Runs without end. It also closes the databases that are idle or dropped.
+    /// Announces indexes whenever that is needed, and never returns. It also closes the databases
+    /// that are idle or dropped.
     pub(crate) async fn announce_regularly(self) {
         let sources = &self.databases.default.sources;
         let missed = sources.estimates.missed_indexes();
         let mut last_round = None;
-        let mut told = Told::new();
+        let mut index_free_at = IndexFreeAt::new();
         loop {
             let _ = self.env.timeout(CHECK_EVERY, missed.noted.notified()).await;
             self.databases.close_idle();
@@ -106,10 +109,10 @@ impl Announcer {
             let now = self.env.now();
             let is_due = last_round
                 .as_ref()
-                .is_none_or(|(known, then)| *known != views || now - *then >= TELL_EVERY);
+                .is_none_or(|(known, then)| *known != views || now - *then >= ANNOUNCE_EVERY);
             let missed = missed.take();
             if is_due || !missed.is_empty() {
-                match self.round(&mut told, &missed, is_due).await {
+                match self.round(&mut index_free_at, &missed, is_due).await {
                     Ok(()) if is_due => last_round = Some((views, now)),
                     Ok(()) => {}
                     Err(error) => {
@@ -121,11 +124,11 @@ impl Announcer {
         }
     }
 
-    /// Announces the indexes of the databases with a miss; if it is due, also those of all others
-    /// that need it.
+    /// Announces the indexes of the databases in `missed`. If `is_due`, it also announces those of
+    /// every other database that may have indexes.
     async fn round(
         &self,
-        told: &mut Told,
+        index_free_at: &mut IndexFreeAt,
         missed: &BTreeSet<DatabaseId>,
         is_due: bool,
     ) -> Result<(), CallError> {
@@ -134,13 +137,14 @@ impl Announcer {
         let at = self.versions.resolve(Position::Recent, deadline).await?;
         let database::Databases { catalog, written, .. } =
             sources.fanout.databases(at, None, deadline).await?;
-        self.follow(&catalog, told);
+        self.forget_dropped(&catalog, index_free_at);
 
         let written = BTreeMap::from_iter(written);
         let mut announcing = Vec::new();
         for entry in catalog.live() {
             let written = written.get(&entry.id).copied().unwrap_or(at.index);
-            let has_none = written <= told.get(&entry.id).copied().unwrap_or(entry.created);
+            let has_none =
+                written <= index_free_at.get(&entry.id).copied().unwrap_or(entry.created);
             if missed.contains(&entry.id) || (is_due && (entry.id.is_default() || !has_none)) {
                 announcing.push(self.announce_in(entry.clone(), at));
             }
@@ -156,9 +160,9 @@ impl Announcer {
                         .iter()
                         .all(|(_, progress)| progress.as_ref().is_ok_and(Vec::is_empty)) =>
                 {
-                    told.insert(id, at.index);
+                    index_free_at.insert(id, at.index);
                 }
-                Ok(_) => drop(told.insert(id, LogIndex(0))),
+                Ok(_) => drop(index_free_at.insert(id, LogIndex(0))),
                 Err(error) => failure = Some(error),
             }
         }
@@ -166,7 +170,7 @@ impl Announcer {
     }
 
     /// Frees what this node holds of the databases that a catalog no longer has as live.
-    fn follow(&self, catalog: &Catalog, told: &mut Told) {
+    fn forget_dropped(&self, catalog: &Catalog, index_free_at: &mut IndexFreeAt) {
         let estimates = &self.databases.default.sources.estimates;
         if !catalog.has_only_default() {
             estimates.note_several_databases();
@@ -176,8 +180,8 @@ impl Announcer {
         }
         let is_live =
             |id: &DatabaseId| catalog.get(*id).is_some_and(|entry| entry.dropped.is_none());
-        told.keys().filter(|id| !is_live(id)).for_each(|id| estimates.forget(*id));
-        told.retain(|id, _| is_live(id));
+        index_free_at.keys().filter(|id| !is_live(id)).for_each(|id| estimates.forget(*id));
+        index_free_at.retain(|id, _| is_live(id));
     }
 
     async fn announce_in(

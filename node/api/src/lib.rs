@@ -3,14 +3,14 @@
 //!
 //! An api node holds no data. It learns from DNS which log nodes and views there are, and from the
 //! views what they serve and how far they have applied the log. A query reads one version
-//! ([`version`]). A view runs it, or it becomes questions: fragments, facts and terms ([`source`]),
-//! and each question is asked of the views that serve its points ([`beam_fanout`]): of another
-//! replica when one fails or is slow. Encoded transactions ([`transact`]), updates ([`update`]),
-//! [`open`] transactions and reverts all commit through one pipeline ([`mod@write`]). [`settings`]
-//! reads the settings of a database. [`watch`] streams the changes of each version, [`graph`] a
-//! whole graph. [`history`] finds versions by their time, says who changed what, and undoes it.
-//! [`backups`] waits until a write is archived. [`federation`] calls other servers, and [`indexes`]
-//! tells the views which text indexes there are.
+//! ([`version`]). Either one view runs the whole query, or this node runs it and asks views for
+//! fragments, facts and terms ([`source`]). Each such request goes to the views that serve its
+//! ranges, and to another replica when one fails or is slow ([`beam_fanout`]). Encoded transactions
+//! ([`transact`]), updates ([`update`]), [`open`] transactions and reverts all commit through one
+//! pipeline ([`mod@write`]). [`settings`] reads the settings of a database. [`watch`] streams the
+//! changes of each version, [`graph`] a whole graph. [`history`] finds versions by their time, says
+//! who changed what, and undoes it. [`backups`] waits until a write is archived. [`federation`]
+//! calls other servers, and [`indexes`] tells the views which text indexes there are.
 //!
 //! The way in is [`ApiRole::start`]. [`serve`] hands each call to its operation. Each [`database`]
 //! has its own operations, and that module shows which parts they get.
@@ -22,8 +22,9 @@
 //! - nothing of one database shows in an answer about another;
 //! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request
 //!   is cancelled at once;
-//! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a
-//!   [quarantined](beam_quarantine) one to none;
+//! - if two nodes were lost while they ran a request, the request goes to no third node
+//!   ([`beam_fanout::exposure`]), and a [quarantined](beam_quarantine) request goes to no node at
+//!   all;
 //! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and writes that the
 //!   views could not follow wait ([`version`]);
 //! - inserts are refused before a disk is full or a quota is exceeded, and the parts of failed
@@ -31,8 +32,8 @@
 //!
 //! Api nodes also truncate the log, as far as [`beam_control::truncation`] allows ([`truncate`]).
 //!
-//! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a
-//! view's state only what that reports.
+//! What it never does: it needs no disk, it does not decide the order of writes, and it knows a
+//! view's state only from that view's reports.
 
 mod admit;
 mod backups;
@@ -72,16 +73,16 @@ use beam_wire::quic::{Directory, Peers};
 use beam_wire::topology::LiveTopology;
 use std::sync::Arc;
 
-/// Concurrent inquiries about requests: each of them asks up to all views. The loss of a node
-/// causes one for each request that it had hedged.
+/// The limit on concurrent inquiries, in which a client asks what has become of its request. Each
+/// inquiry may ask all views. When a node is lost, each request that it had hedged causes one.
 const INQUIRIES_MAX: usize = 64;
 
 /// What an api node may use, and how it treats slow views.
 #[derive(Clone, Debug)]
 pub struct ApiOptions {
-    /// How much work it takes at once.
+    /// The limits of admission control.
     pub admit: AdmitOptions,
-    /// Ask another view when one is slow, and eject views that fail or stay slow.
+    /// Whether to ask another view when one is slow, and to eject views that fail or stay slow.
     pub hedging: bool,
     /// The size of the term cache, in bytes.
     pub term_cache_bytes: usize,
@@ -94,9 +95,10 @@ pub struct ApiOptions {
 }
 
 impl ApiOptions {
-    /// With all defaults, in this cluster.
+    /// Returns the default options, with the cluster's rules for truncating the log.
     pub fn new(truncate: TruncateOptions) -> Self {
-        let (admit, limits) = (AdmitOptions::default(), Limits::default());
+        let admit = AdmitOptions::default();
+        let limits = Limits::default();
         Self { admit, hedging: true, term_cache_bytes: 64 << 20, limits, truncate, topology: None }
     }
 }
@@ -117,7 +119,7 @@ pub struct ApiRole {
     inquiries: Limit,
     indexes: indexes::Announcer,
     _announcing: Task,
-    _asking_for_ends: Task,
+    _polling_tail: Task,
     _sweeping: Task,
     _truncation: Task,
     _watching_space: [Task; 2],
@@ -138,7 +140,8 @@ impl ApiRole {
         let views = RemoteViews::start(env, peers.clone(), directory.clone(), datacenter.clone());
         let quarantine = guard.quarantine.clone();
         let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
-        let outside = federation::Outside::new(env, options.topology, options.admit.running_max);
+        let web_access =
+            federation::WebAccess::new(env, options.topology, options.admit.running_max);
         let admission = Arc::new(Admission::new(env, options.admit));
         let fanout =
             Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
@@ -158,7 +161,7 @@ impl ApiRole {
             space.clone(),
         ));
         let watching_space = [
-            env.tasks().serve("api.space", space.clone().ask_regularly()),
+            env.tasks().serve("api.space", space.clone().poll_regularly()),
             env.tasks().serve("api.uncommitted", writes.sweeper.clone().sweep_regularly()),
         ];
         let truncating = truncate::truncate_regularly(
@@ -185,7 +188,7 @@ impl ApiRole {
             estimates: Default::default(),
             harmless: Default::default(),
             limits: options.limits,
-            outside: Arc::new(outside),
+            web_access: Arc::new(web_access),
         });
         let databases = Arc::new(database::Databases::new(database::Common {
             env: env.clone(),
@@ -214,7 +217,7 @@ impl ApiRole {
                 .serve("api.transactions", transactions.clone().sweep_regularly()),
             transactions,
             versions: versions.clone(),
-            _asking_for_ends: env.tasks().serve("api.ends", versions.clone().ask_for_ends()),
+            _polling_tail: env.tasks().serve("api.ends", versions.clone().poll_tail_regularly()),
             backups: backups::BackupCalls::new(env, &log),
             status: status::Status {
                 env: env.clone(),
@@ -245,7 +248,7 @@ impl ApiRole {
         })
     }
 
-    /// The load of this node alone.
+    /// Returns the load counters of this node, without asking any view.
     pub fn own_load(&self) -> ApiLoadReply {
         self.status.own_load()
     }

@@ -1,4 +1,5 @@
-//! Health checks that try the outcome of a request, and not only its first step.
+//! Health checks that test whether a request would succeed, and not only whether it would be
+//! accepted.
 
 use crate::database::Database;
 use beam_engine::Source;
@@ -7,7 +8,7 @@ use beam_wire::message::vitals::ApiReady;
 use beam_wire::{CallError, Position, Term, TermId};
 use tokio::time::Instant;
 
-/// Succeeds if such a request would be served now.
+/// Succeeds if a read or a write, as `request` says, would be served now.
 pub(crate) async fn check(
     database: &Database,
     request: &ApiReady,
@@ -15,11 +16,11 @@ pub(crate) async fn check(
 ) -> Result<(), CallError> {
     match request {
         ApiReady::Read(position) => read(database, *position, deadline).await,
-        // The latest version shows that the leader commits, and most writes need a verdict of the
-        // views.
+        // A write check also reads the latest version: that shows that the leader commits, and most
+        // writes need a verdict of the views.
         ApiReady::Write => {
-            let (reading, writing) =
-                (read(database, Position::Latest, deadline), database.writes.check_ready(deadline));
+            let reading = read(database, Position::Latest, deadline);
+            let writing = database.writes.check_ready(deadline);
             futures::try_join!(writing, reading).map(drop)
         }
     }

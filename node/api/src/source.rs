@@ -23,7 +23,7 @@ pub(crate) struct Sources {
     pub estimates: Estimates,
     pub harmless: Arc<HarmlessPieces>,
     pub limits: Limits,
-    pub outside: Arc<crate::federation::Outside>,
+    pub web_access: Arc<crate::federation::WebAccess>,
 }
 
 impl Sources {
@@ -36,13 +36,13 @@ impl Sources {
             estimates: self.estimates.of(database.id),
             harmless: self.harmless.clone(),
             limits: self.limits.clone(),
-            outside: self.outside.clone(),
+            web_access: self.web_access.clone(),
             database,
         }
     }
 
-    /// Fails with `NoDatabase` unless a version has the database. It asks a view only if none has
-    /// answered for that version, or a later one.
+    /// Fails with `NoDatabase` unless the database exists at a version. A view is asked only if
+    /// none has confirmed that yet for this version, or a later one.
     pub async fn confirm(&self, at: Version, deadline: Instant) -> Result<(), CallError> {
         let Database { id, name, created, .. } = &self.database;
         if at.index < *created {
@@ -88,7 +88,8 @@ impl Sources {
         self.limits_under(scope, tenant, exposure.control(), deadline)
     }
 
-    /// As [`Sources::limits_of`], for work without a text. `control` stops that work.
+    /// The limits for work that has no query text, and so no [`Exposure`]. `control` stops that
+    /// work.
     pub fn limits_under(
         &self,
         scope: &Scope,

@@ -33,7 +33,7 @@ pub(super) fn limit() -> Limit {
     Limit::new(STATUS_CALLS_MAX, "status calls already run on this node", 500)
 }
 
-/// What reports on the cluster need: a way to each node, and the counters of this one.
+/// Collects reports on the cluster, from each node and from the counters of this node.
 pub(crate) struct Status {
     pub env: Env,
     pub node: Name,
@@ -53,8 +53,8 @@ impl Status {
     pub(crate) async fn repairs(&self) -> Result<Repairs, CallError> {
         let Exchanged { mut repairs, answers, shortfall } =
             self.log.exchange_repairs(Repairs::default()).await;
-        let keeps_none = |error: &CallError| error.is(&beam_wire::Problem::Standby);
-        if let Some(error) = shortfall.filter(|error| answers == 0 && !keeps_none(error)) {
+        let is_standby = |error: &CallError| error.is(&beam_wire::Problem::Standby);
+        if let Some(error) = shortfall.filter(|error| answers == 0 && !is_standby(error)) {
             return Err(CallError::elsewhere(
                 Code::Unavailable,
                 format!("no log node responds: {}", error.message),
@@ -67,8 +67,8 @@ impl Status {
         Ok(repairs)
     }
 
-    /// Asks every log node and every view that DNS names for its state. What a view reported last
-    /// counts only if it responds or reports again.
+    /// Asks every log node and every view that DNS names for its state. A view's last report counts
+    /// only if the view responds now, or sends a new report meanwhile.
     pub(super) async fn status(&self) -> ApiStatusReply {
         let deadline = self.env.now() + STATUS_TIMEOUT;
         let (log, views) = join(self.log_status(deadline), self.view_status(deadline)).await;
@@ -83,13 +83,13 @@ impl Status {
         }
     }
 
-    /// The log nodes. They name a leader only if a majority confirms it now.
+    /// The state of each log node. The replies name a leader only if a majority confirms one now.
     async fn log_status(&self, deadline: Instant) -> Vec<NodeStatus<LogInfoReply>> {
         let (mut log, has_leader) = join(self.log_nodes(deadline), self.log.has_leader()).await;
         if !has_leader {
             log.iter_mut().flat_map(|node| &mut node.status).for_each(|info| info.leader = None);
         } else if !log.iter().any(|node| node.status.as_ref().is_ok_and(LogInfoReply::leads)) {
-            // It was elected after they had answered.
+            // The leader was elected after the nodes had answered, so ask again.
             log = self.log_nodes(self.env.now() + STATUS_TIMEOUT).await;
         }
         log
@@ -117,7 +117,7 @@ impl Status {
             .collect();
         let asked = nodes.into_values().map(|at| async move {
             let error = self.within(deadline, self.views.load(&at, deadline)).await.err()?;
-            // An answer all the same, if the node is old or busy.
+            // Any other error, such as that of a busy node, shows that the view responds.
             let is_silent =
                 matches!(error.code, Code::Unavailable | Code::Disconnected | Code::Deadline);
             is_silent.then_some((at.node, error))
@@ -148,8 +148,8 @@ impl Status {
         asked: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
         let message = || format!("no answer within {} s", STATUS_TIMEOUT.as_secs());
-        let late = |_| Err(CallError::elsewhere(Code::Deadline, message()));
-        self.env.timeout_at(deadline, asked).await.unwrap_or_else(late)
+        let timed_out = |_| Err(CallError::elsewhere(Code::Deadline, message()));
+        self.env.timeout_at(deadline, asked).await.unwrap_or_else(timed_out)
     }
 
     /// The load of this node and of the views that it knows.
@@ -174,7 +174,8 @@ impl Status {
         ApiLoadReply { views: join_all(views).await, ..own }
     }
 
-    /// Only the ejected views. The numbers of requests are those of all databases together.
+    /// The load for a client that may not see the whole cluster: only the ejected views. The
+    /// counters would cover all databases together.
     pub(super) fn load_without_counts(&self) -> ApiLoadReply {
         let out = self.fanout.ejected();
         ApiLoadReply {
@@ -189,9 +190,10 @@ impl Status {
         }
     }
 
-    /// The load of this node alone.
+    /// The load counters of this node, without asking any view.
     pub fn own_load(&self) -> ApiLoadReply {
-        let (total, admission) = (&self.fanout.total, &self.admission);
+        let total = &self.fanout.total;
+        let admission = &self.admission;
         ApiLoadReply {
             requests: total.requests(),
             hedges: total.hedges(),
@@ -205,8 +207,8 @@ impl Status {
     }
 }
 
-/// The state of the nodes, without the numbers of facts and requests. Those are of all databases
-/// together.
+/// Removes the numbers of facts and requests from a status, for a client that may not see the whole
+/// cluster. They cover all databases together.
 pub(super) fn without_counts(mut status: ApiStatusReply) -> ApiStatusReply {
     for view in status.views.iter_mut().flat_map(|view| &mut view.status) {
         view.facts = 0;

@@ -2,8 +2,8 @@
 
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
-    AwaitVerdict, CommittedWrite, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender,
-    SettingsWrite, Writes, own_envelope,
+    AwaitVerdict, CommittedWrite, Growth, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite,
+    WriteOptions, Writes, own_envelope,
 };
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
 use beam_wire::database::Envelope;
@@ -19,7 +19,8 @@ use tokio::time::Instant;
 enum Checked {
     /// The entry that commits a transaction.
     Commit(PlannedWrite),
-    /// A part of the transaction with this id. It is unknown what a piece inserts.
+    /// A part or a piece of the transaction with this id. The growth is none for a piece, whose
+    /// inserts are unknown.
     Part(TransactionId, SettingsWrite, Option<Growth>),
     /// The client has given up a transaction that has parts.
     Release(Release),
@@ -36,22 +37,29 @@ pub(crate) async fn transact(
         writes.env.tasks().serve("api.leak", std::future::pending()).detach();
     }
     let wait = AwaitVerdict::always_if(request.wait);
-    let of_pieces = if request.options.only_deletes { Growth::None } else { Growth::Inserts };
+    let growth_of_pieces =
+        if request.options.only_deletes { Growth::None } else { Growth::Inserts };
     let checked = match check(&request.command) {
         Err(error) if error.code == Code::Invalid => {
             let mut bulk = Bulk::with_repeated_entries(&request.command).ok_or(error)?;
             let Transact { epoch, id, .. } = bulk.transact;
-            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, of_pieces, deadline))
-                .await?;
+            Box::pin(writes.name_entries_once(
+                epoch,
+                id,
+                &mut bulk.parts,
+                growth_of_pieces,
+                deadline,
+            ))
+            .await?;
             check(&Command::Bulk(bulk).encode())
         }
         checked => checked,
     };
     match checked? {
         Checked::Commit(write) => {
-            let order = Order { sender, wait, replan: Replan::Never, deadline };
+            let options = WriteOptions { sender, wait, replan: Replan::Never, deadline };
             let CommittedWrite { version, verdict, .. } =
-                writes.commit(&mut AsEncoded { writes, write, deadline }, order).await?;
+                writes.commit(&mut AsEncoded { writes, write, deadline }, options).await?;
             Ok(TransactReply { version, verdict })
         }
         Checked::Release(release) => {
@@ -62,7 +70,7 @@ pub(crate) async fn transact(
             })
         }
         Checked::Part(id, settings, growth) => {
-            let growth = growth.unwrap_or(of_pieces);
+            let growth = growth.unwrap_or(growth_of_pieces);
             settings.authorize(sender)?;
             writes.charge_parts(id, sender);
             let recent = writes.versions.recent(deadline).await?;
@@ -117,8 +125,8 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
         return Ok(Checked::Release(release));
     }
     check_triple_terms(body)?;
-    // Only pieces hold a body of a later format. Views reject any other while its format is not in
-    // force.
+    // A body of a later format is valid only inside pieces. Earlier formats need no check here,
+    // since views reject a body whose format is not in force.
     if Command::format_of(body).is_ok_and(|format| format > STAMP_FORMAT) {
         return Err(CallError::never(
             Code::Invalid,

@@ -25,7 +25,7 @@ const INFO_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the log may take to commit a truncation.
 const TRUNCATE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs without end.
+/// Checks about every [`INTERVAL`] whether the log can be truncated, and never returns.
 pub(super) async fn truncate_regularly(
     env: Env,
     log: RemoteLog,
@@ -113,8 +113,8 @@ async fn log_reports(env: &Env, log: &RemoteLog) -> Result<Vec<LogInfoReply>, Ca
         };
         env.timeout_at(deadline, log.info(&node.node, deadline)).await.unwrap_or_else(timed_out)
     });
-    let (mut reports, mut last) =
-        (Vec::new(), CallError::later(Code::Unavailable, 500, "DNS names no log node"));
+    let mut reports = Vec::new();
+    let mut last = CallError::later(Code::Unavailable, 500, "DNS names no log node");
     for answer in join_all(asked).await {
         match answer {
             Ok(info) => reports.push(info),

@@ -5,13 +5,13 @@
 //! gets the same changes from any index on, whichever nodes answer and however the data is
 //! partitioned.
 //!
-//! Entries are processed in runs. One question gets the verdicts of a run, another finds which of
-//! its facts existed before it. From these the changes of each entry are computed in order. Large
-//! transactions are processed one by one ([`bulk`]).
+//! Entries are processed in runs. One request to the views gets the verdicts of a run, and another
+//! finds which of its facts existed before it. From these the changes of each entry are computed in
+//! order. Large transactions are processed one by one ([`bulk`]).
 //!
-//! A feed is of one database. It passes over the entries of the others, and ends at the drop of its
-//! own. A watcher may want only some graphs ([`filter`]), and may begin with a change set that
-//! views compute ([`catch_up`]).
+//! A feed belongs to one database. It skips the entries of other databases, and ends when its
+//! database is dropped. A watcher may want only some graphs ([`filter`]), and may begin with a
+//! change set that views compute ([`catch_up`]).
 
 mod bulk;
 mod catch_up;
@@ -44,18 +44,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 use watcher::Watcher;
 
-/// Watchers of one database on an api node. Each has its own stream of the log, and its own
-/// questions to views.
+/// The limit on watchers of one database on an api node. Each has its own stream of the log, and
+/// its own requests to views.
 const WATCHERS_MAX: usize = 256;
 
-/// The limit of the node, which has a reserve for other databases.
+/// The node's limit on watchers. It is a quarter above that of one database, as a reserve for the
+/// other databases.
 pub(super) fn limit() -> Limit {
     Limit::new(WATCHERS_MAX + WATCHERS_MAX / 4, "watchers are already connected to this node", 1000)
 }
 
-pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
+pub(super) fn limit_within(node_limit: &Arc<Limit>) -> DatabaseLimit {
     DatabaseLimit::of(
-        of_node,
+        node_limit,
         Limit::new(
             WATCHERS_MAX,
             "watchers of this database are already connected to this node",
@@ -72,14 +73,15 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 const RUN_FACTS: usize = 4 * BATCH_MAX;
 const LOOKUPS_IN_FLIGHT: usize = 4;
 
-/// What watchers need: entries from the log, and verdicts and facts from views.
+/// Serves the change feeds of one database, with entries from the log, and verdicts and facts from
+/// views.
 pub(crate) struct Watches {
     pub env: Env,
     pub versions: Arc<Versions>,
     pub log: RemoteLog,
     pub sources: Arc<Sources>,
     pub limit: DatabaseLimit,
-    /// A snapshot counts as the read of a whole graph.
+    /// The limit on reads of whole graphs, against which a snapshot counts.
     pub graph_limit: Arc<DatabaseLimit>,
 }
 
@@ -94,7 +96,7 @@ impl Watches {
 
         let deadline = self.env.now() + STEP_TIMEOUT;
         let place = self.versions.in_this_log(call.request.place).await?;
-        let after = self.versions.current(place.version, deadline).await?;
+        let after = self.versions.in_current_epoch(place.version, deadline).await?;
         let after = self.versions.existing(after, deadline).await?;
         let mut watcher = Watcher::new(&self.env, call, Place { version: after, ..place });
         watcher.send_reached().await?;
@@ -128,12 +130,12 @@ impl Watches {
             for run in runs(frame, self.sources.database.id, filter) {
                 let last = run.end;
                 let version = Version { epoch: after.epoch, index: last };
-                match &run.alone {
-                    Some(Alone::Bulk(bulk)) => self
+                match &run.solo {
+                    Some(SoloEntry::Bulk(bulk)) => self
                         .watch_bulk(&mut watcher, filter, version, bulk)
                         .await
                         .map_err(too_old)?,
-                    Some(Alone::Drop) => {
+                    Some(SoloEntry::Drop) => {
                         watcher.meanwhile(self.end_if_dropped(version)).await?.map_err(too_old)?
                     }
                     None => {}
@@ -173,7 +175,7 @@ impl Watches {
             .filter(|(_, verdict)| *verdict == Verdict::Committed)
             .map(|(index, _)| *index)
             .collect();
-        if let Some(index) = run.unread.iter().find(|index| committed.contains(index)) {
+        if let Some(index) = run.undecodable.iter().find(|index| committed.contains(index)) {
             let message = format!(
                 "entry {index} has a format that this node cannot read: upgrade beam on this node"
             );
@@ -201,8 +203,10 @@ impl Watches {
         touched.sort_unstable();
         touched.dedup();
         let source = self.sources.at(at, deadline);
-        let lookups: Vec<Vec<Pattern>> =
-            touched.chunks(BATCH_MAX).map(|facts| facts.iter().map(only).collect()).collect();
+        let lookups: Vec<Vec<Pattern>> = touched
+            .chunks(BATCH_MAX)
+            .map(|facts| facts.iter().map(exact_pattern).collect())
+            .collect();
         let found = futures::stream::iter(lookups)
             .map(|patterns| source.lookup(patterns, usize::MAX))
             .buffered(LOOKUPS_IN_FLIGHT)
@@ -215,7 +219,7 @@ impl Watches {
 }
 
 /// The pattern that matches a fact and nothing else.
-fn only(fact: &Fact) -> Pattern {
+fn exact_pattern(fact: &Fact) -> Pattern {
     let graph = match fact.graph {
         TermId::DEFAULT_GRAPH => GraphPattern::Default,
         graph => GraphPattern::Named(graph),
@@ -228,14 +232,16 @@ fn only(fact: &Fact) -> Pattern {
     }
 }
 
-/// The watcher's version may be lost in the new epoch. A new call checks that, and translates it.
+/// The error that ends a feed when a new epoch begins. The watcher's version may be lost in that
+/// epoch; a new call checks that, and translates the version.
 fn recovered(reached: Version) -> CallError {
     let message =
         format!("the database was recovered or restored after {reached}: watch again from there");
     CallError::later(Code::Unavailable, 500, message)
 }
 
-/// Entries that the log has truncated, or whose verdicts are no longer known, cannot be watched.
+/// Turns an error into `TooOld` if the log has truncated the entries, or the views no longer know
+/// their verdicts.
 fn too_old(error: CallError) -> CallError {
     match error.code {
         Code::Discarded | Code::OutcomeUnknown => {
@@ -258,15 +264,15 @@ struct Run {
     written: Vec<WatchedTransaction>,
     /// Entries that this node cannot decode. Views reject them too, unless this node is too old:
     /// then their verdicts show that they are committed.
-    unread: Vec<LogIndex>,
+    undecodable: Vec<LogIndex>,
     facts: usize,
-    /// The entry of which alone it consists.
-    alone: Option<Alone>,
+    /// Set if the run consists of one entry that must be processed by itself.
+    solo: Option<SoloEntry>,
 }
 
 /// An entry that is processed by itself.
 #[derive(Debug)]
-enum Alone {
+enum SoloEntry {
     Bulk(Box<Bulk>),
     /// The entry drops the database, unless it is rejected.
     Drop,
@@ -282,12 +288,24 @@ struct WatchedTransaction {
 
 impl Run {
     fn from(first: LogIndex) -> Run {
-        Run { first, end: first, written: Vec::new(), unread: Vec::new(), facts: 0, alone: None }
+        Run {
+            first,
+            end: first,
+            written: Vec::new(),
+            undecodable: Vec::new(),
+            facts: 0,
+            solo: None,
+        }
     }
 
     /// The last entry whose verdict is needed.
     fn last(&self) -> Option<LogIndex> {
-        self.written.last().map(|w| w.index).into_iter().chain(self.unread.last().copied()).max()
+        self.written
+            .last()
+            .map(|w| w.index)
+            .into_iter()
+            .chain(self.undecodable.last().copied())
+            .max()
     }
 }
 
@@ -298,7 +316,7 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
     for (index, entry) in (frame.first.0..).map(LogIndex).zip(frame.entries) {
         let decoded = match &entry {
             Entry::Data { body, .. } if Envelope::of(body) == Envelope::Drop(database) => {
-                runs.push(Run { alone: Some(Alone::Drop), ..Run::from(index) });
+                runs.push(Run { solo: Some(SoloEntry::Drop), ..Run::from(index) });
                 continue;
             }
             Entry::Data { body, .. } if !is_of_another(body, database) => {
@@ -307,11 +325,11 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
             Entry::Data { .. } | Entry::Skip => None,
         };
         if let Some(Ok((Command::Bulk(bulk), _))) = decoded {
-            runs.push(Run { alone: Some(Alone::Bulk(Box::new(bulk))), ..Run::from(index) });
+            runs.push(Run { solo: Some(SoloEntry::Bulk(Box::new(bulk))), ..Run::from(index) });
             continue;
         }
         let is_full = |run: &Run| {
-            run.alone.is_some() || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX
+            run.solo.is_some() || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX
         };
         if runs.last().is_none_or(is_full) {
             runs.push(Run::from(index));
@@ -330,7 +348,7 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
                 }
             }
             Ok(_) => {}
-            Err(_) => run.unread.push(index),
+            Err(_) => run.undecodable.push(index),
         }
     }
     runs
@@ -344,19 +362,21 @@ fn is_of_another(body: &[u8], database: DatabaseId) -> bool {
 }
 
 impl WatchedTransaction {
-    /// Every fact that it deletes or inserts, and how it is written.
+    /// Every fact that the transaction deletes or inserts, both as ids and as references into its
+    /// table of terms.
     fn facts(&self) -> impl Iterator<Item = (Fact, FactRef)> {
         let Transact { deletes, inserts, .. } = &self.transact;
         deletes.iter().chain(inserts).map(|written| (written.fact(&self.ids), *written))
     }
 
-    /// What it changes, given the facts that exist before it. Updates them to those that exist
-    /// after it.
+    /// Returns the changes of the transaction. `live` has the facts that exist before it, and is
+    /// updated to those that exist after it.
     fn changes(self, live: &mut HashSet<Fact>) -> Changes {
         let inserts: HashSet<Fact> =
             self.transact.inserts.iter().map(|f| f.fact(&self.ids)).collect();
         let touched: BTreeMap<Fact, FactRef> = self.facts().collect();
-        let (mut deleted, mut inserted) = (Vec::new(), Vec::new());
+        let mut deleted = Vec::new();
+        let mut inserted = Vec::new();
         for (fact, written) in touched {
             // Deletes apply before inserts, so a fact exists afterwards exactly if it is inserted.
             match (live.contains(&fact), inserts.contains(&fact)) {
@@ -380,7 +400,7 @@ impl WatchedTransaction {
 /// share one long term.
 struct Changes {
     terms: Vec<Term>,
-    /// Each with whether it is inserted.
+    /// Each changed fact, with true for an insert and false for a delete.
     facts: std::vec::IntoIter<(bool, FactRef)>,
 }
 

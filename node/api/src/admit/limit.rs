@@ -4,7 +4,7 @@ use beam_wire::{CallError, Code};
 use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// A bound on the calls of one kind that run at once.
+/// Admits a fixed number of calls, and refuses further ones at once instead of queueing them.
 pub struct Limit {
     permits: Semaphore,
     max: usize,
@@ -23,7 +23,7 @@ impl DatabaseLimit {
         DatabaseLimit { own, of_node: of_node.clone() }
     }
 
-    /// As [`Limit::enter`].
+    /// Takes a permit of the database and one of the node, or refuses the call at once.
     pub fn enter(&self) -> Result<[SemaphorePermit<'_>; 2], CallError> {
         Ok([self.own.enter()?, self.of_node.enter()?])
     }

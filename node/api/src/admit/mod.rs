@@ -1,8 +1,8 @@
 //! Admission control: how many calls an api node runs, queues and answers at once. Further calls
-//! are refused before any work is done for them, with a hint when to retry. Clients that wait long
-//! have timed out when their turn comes, and the work for them is wasted.
+//! are refused before any work is done for them, with a hint when to retry. A client that waits
+//! long has timed out before its call gets a slot, and the work for it is wasted.
 //!
-//! [`queue`] decides how many may wait for their turn, and [`tenants`] how many slots one tenant
+//! [`queue`] decides how many calls may wait for a slot, and [`tenants`] how many slots one tenant
 //! gets.
 
 mod limit;
@@ -12,9 +12,9 @@ mod tenants;
 mod tests;
 
 pub use limit::{DatabaseLimit, Limit};
-pub(crate) use tenants::{Turn, Turns};
+pub(crate) use tenants::{FairPermit, FairSemaphore};
 
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use beam_wire::env::Env;
 use beam_wire::{CallError, Code, Name};
 use queue::{Queue, RETRY_AFTER_MIN};
@@ -27,8 +27,8 @@ use tokio::time::Instant;
 /// The limits of admission control.
 #[derive(Clone, Debug)]
 pub struct AdmitOptions {
-    /// Queries and updates that are evaluated at once. Each may use as much memory as its own
-    /// limits allow.
+    /// The number of slots: queries and updates that are evaluated at once. Each may use as much
+    /// memory as its own limits allow.
     pub running_max: usize,
     /// The total size of the answers being sent, in chunks of up to [`beam_engine::CHUNK_BYTES`].
     /// Beyond it, a query keeps its slot of `running_max` until its answer is sent. So a few slow
@@ -38,11 +38,11 @@ pub struct AdmitOptions {
     pub waiting_max: usize,
     /// The longest wait in the queue. Calls that are expected to wait longer are refused at once.
     pub wait_max: Duration,
-    /// Transactions and updates without an answer yet. Each holds the data that it writes, up to a
-    /// megabyte.
+    /// The limit on transactions and updates that have no answer yet. Each holds the data that it
+    /// writes, up to a megabyte.
     pub writes_max: usize,
-    /// Reads and updates whose version is not known yet; most of them wait for the log. They hold
-    /// little more than their text, and no slot of `running_max`.
+    /// The limit on reads and updates whose version is not known yet; most of them wait for the
+    /// log. They hold little more than their text, and no slot of `running_max`.
     pub versions_max: usize,
 }
 
@@ -76,7 +76,7 @@ pub struct Admission {
     /// The moving average of the run times of queries.
     run_time_us: AtomicU64,
     started: Instant,
-    /// When a call was last admitted without waiting, since `started`.
+    /// When a call was last admitted without waiting, in microseconds since `started`.
     free_at_us: AtomicU64,
     refused: AtomicU64,
 }
@@ -84,21 +84,21 @@ pub struct Admission {
 /// The slot of a running query or update. Dropping it frees the slot.
 pub struct Admitted<'a> {
     admission: &'a Admission,
-    /// When it began to run; none once it is evaluated and only its answer is being sent.
+    /// When the query began to run; none once it is evaluated and only its answer is being sent.
     since: Option<Instant>,
     permit: SemaphorePermit<'a>,
-    _ahead: Option<Ahead<'a>>,
-    _share: Option<Share>,
+    _ahead: Option<AheadPermit<'a>>,
+    _tenant_permit: Option<TenantPermit>,
 }
 
-/// One of the slots that a tenant may take.
-pub(crate) struct Share {
+/// Counts a query or update against the quota of slots of its tenant.
+pub(crate) struct TenantPermit {
     _permit: OwnedSemaphorePermit,
 }
 
 /// Permission to query a version that the views have yet to apply. Such queries may take half of
 /// the slots.
-pub struct Ahead<'a> {
+pub struct AheadPermit<'a> {
     _permit: SemaphorePermit<'a>,
 }
 
@@ -106,7 +106,6 @@ pub struct Ahead<'a> {
 struct Waiting<'a>(&'a AtomicU32);
 
 impl Admission {
-    /// Nothing is admitted yet.
     pub fn new(env: &Env, options: AdmitOptions) -> Admission {
         let hint = RETRY_AFTER_MIN.as_millis() as u32;
         Admission {
@@ -144,18 +143,22 @@ impl Admission {
 
     /// Permission for one more query of a version that the views have yet to apply; none if such
     /// queries hold half of the slots already.
-    pub fn ahead(&self) -> Option<Ahead<'_>> {
-        self.ahead.try_acquire().ok().map(|permit| Ahead { _permit: permit })
+    pub fn ahead(&self) -> Option<AheadPermit<'_>> {
+        self.ahead.try_acquire().ok().map(|permit| AheadPermit { _permit: permit })
     }
 
-    /// Waits until a tenant has less than its share of the slots. It waits outside of the queue, so
-    /// that it holds up no other tenant.
-    pub(crate) async fn share(&self, tenant: &Name, deadline: Instant) -> Result<Share, CallError> {
+    /// Waits until a tenant is below its quota of slots. The call waits outside the node's queue,
+    /// so that it holds up no other tenant.
+    pub(crate) async fn tenant_permit(
+        &self,
+        tenant: &Name,
+        deadline: Instant,
+    ) -> Result<TenantPermit, CallError> {
         let entered = self
             .env
-            .timeout_at(reason_by(self.env.now(), deadline), self.tenants.enter(tenant))
+            .timeout_at(give_up_at(self.env.now(), deadline), self.tenants.enter(tenant))
             .await;
-        entered.map(|permit| Share { _permit: permit }).map_err(|_| {
+        entered.map(|permit| TenantPermit { _permit: permit }).map_err(|_| {
             self.count_refusal();
             let running = self.tenants.slots_each();
             let message =
@@ -169,7 +172,7 @@ impl Admission {
     /// to apply needs the permission `ahead`.
     pub async fn query<'a>(
         &'a self,
-        ahead: Option<Ahead<'a>>,
+        ahead: Option<AheadPermit<'a>>,
         deadline: Instant,
     ) -> Result<Admitted<'a>, CallError> {
         let admitted = |permit| Admitted {
@@ -177,7 +180,7 @@ impl Admission {
             since: Some(self.env.now()),
             permit,
             _ahead: ahead,
-            _share: None,
+            _tenant_permit: None,
         };
         if let Ok(permit) = self.running.try_acquire() {
             self.free_at_us.store(self.uptime().as_micros() as u64, Ordering::Relaxed);
@@ -218,7 +221,7 @@ impl Admission {
         self.writes.enter().inspect_err(|_| self.count_refusal())
     }
 
-    /// Lets a call wait for its version until the permit is dropped.
+    /// Admits a call that must wait for its version, until the permit is dropped.
     pub fn version(&self) -> Result<SemaphorePermit<'_>, CallError> {
         self.versions.enter().inspect_err(|_| self.count_refusal())
     }
@@ -228,7 +231,7 @@ impl Admission {
         (self.options.running_max - self.running.available_permits()) as u32
     }
 
-    /// Queries and updates that wait for their turn.
+    /// Queries and updates that wait for a slot.
     pub fn waiting(&self) -> u32 {
         self.waiting.load(Ordering::Relaxed)
     }
@@ -253,7 +256,7 @@ impl Admission {
     }
 
     /// Adds the run time of a query to the average.
-    fn ran(&self, took: Duration) {
+    fn record_run_time(&self, took: Duration) {
         // Two queries that end at once may count as one.
         let mean = self.run_time_us.load(Ordering::Relaxed);
         let took = took.as_micros() as u64;
@@ -263,36 +266,36 @@ impl Admission {
 }
 
 impl Admitted<'_> {
-    /// Counts the slot against a tenant until it is free.
-    pub(crate) fn counted_as(mut self, share: Option<Share>) -> Self {
-        self._share = share;
+    /// Keeps the tenant's permit for as long as the query holds its slot.
+    pub(crate) fn with_tenant_permit(mut self, permit: Option<TenantPermit>) -> Self {
+        self._tenant_permit = permit;
         self
     }
 
-    /// The query has its first rows, and holds up to `chunks` chunks while they are sent. Frees the
-    /// slot, unless the answers being sent have reached `sending_max`. The time that the reader
-    /// takes does not count as run time.
+    /// Notes that the query has its first rows, and holds up to `chunks` chunks while they are
+    /// sent. Frees the slot, unless the answers being sent have reached `sending_max`. The time
+    /// that the reader takes does not count as run time.
     pub fn evaluated(&mut self, chunks: usize) {
-        self.ran();
+        self.record_run_time();
         self._ahead = None;
         if let Ok(sending) =
             self.admission.sending.try_acquire_many(u32::try_from(chunks).unwrap_or(u32::MAX))
         {
             self.permit = sending;
-            self._share = None;
+            self._tenant_permit = None;
         }
     }
 
-    fn ran(&mut self) {
+    fn record_run_time(&mut self) {
         if let Some(since) = self.since.take() {
-            self.admission.ran(self.admission.env.now() - since);
+            self.admission.record_run_time(self.admission.env.now() - since);
         }
     }
 }
 
 impl Drop for Admitted<'_> {
     fn drop(&mut self) {
-        self.ran();
+        self.record_run_time();
     }
 }
 

@@ -1,4 +1,4 @@
-//! How many queries may wait for their turn. Plain data in, plain data out.
+//! Decides how many queries may wait for a slot, without I/O and without a clock.
 //!
 //! A queue absorbs a burst, and is empty again after it. Under lasting overload it never empties,
 //! and a long queue only adds latency: a short one gives the same throughput. So the queue is kept
@@ -11,10 +11,10 @@ use std::time::Duration;
 pub const RETRY_AFTER_MIN: Duration = Duration::from_millis(100);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(5);
 
-/// If every call has had to wait for longer than this, it is lasting overload and not a burst.
+/// If every call has had to wait for longer than this, the node is under lasting overload.
 const BURST: Duration = Duration::from_millis(500);
-/// The longest expected wait under lasting overload. As many calls as run at once may wait in any
-/// case: that keeps all slots busy.
+/// The longest expected wait under lasting overload. The queue always takes `running_max` calls,
+/// whatever their wait, which keeps all slots busy.
 const WAIT_WHEN_FULL: Duration = Duration::from_millis(50);
 
 /// The queue that a new call finds.
@@ -29,7 +29,8 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Whether one more call may wait for at most `wait_max`; if not, when it may retry.
+    /// Decides whether one more call may wait for at most `wait_max`. The error is the time after
+    /// which a refused call may retry.
     pub fn admits(self, options: &AdmitOptions, wait_max: Duration) -> Result<(), Duration> {
         let expected =
             self.run_time.mul_f64((self.waiting + 1) as f64 / options.running_max as f64);

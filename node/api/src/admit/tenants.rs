@@ -13,7 +13,7 @@ pub(super) struct Tenants {
 }
 
 impl Tenants {
-    /// A tenant gets three quarters of the node's slots. A smaller share would slow a cluster that
+    /// A tenant's quota is three quarters of the slots. A smaller quota would slow a cluster that
     /// has only one tenant.
     pub(super) fn new(running_max: usize) -> Tenants {
         Tenants { slots_each: (running_max * 3 / 4).max(1), slots: Mutex::default() }
@@ -23,7 +23,7 @@ impl Tenants {
         self.slots_each
     }
 
-    /// Waits until the tenant has less than its share.
+    /// Waits until the tenant is below its quota, and takes one of its permits.
     pub(super) async fn enter(&self, tenant: &Name) -> OwnedSemaphorePermit {
         self.slots_of(tenant).acquire_owned().await.expect("the semaphore is never closed")
     }
@@ -39,29 +39,30 @@ impl Tenants {
     }
 }
 
-/// Work of which only so much runs at once, and of which a tenant gets only its share. Callers wait
-/// in their order.
-pub(crate) struct Turns {
+/// A semaphore of which one tenant can hold only its quota of permits. Callers get their permits in
+/// the order of their arrival.
+pub(crate) struct FairSemaphore {
     tenants: Tenants,
     all: Arc<Semaphore>,
 }
 
-/// Keeps one of some [`Turns`] while it exists.
-pub(crate) struct Turn {
-    _of_all: OwnedSemaphorePermit,
-    _of_tenant: Option<OwnedSemaphorePermit>,
+/// A permit of a [`FairSemaphore`]. Dropping it returns the permit.
+pub(crate) struct FairPermit {
+    _permit: OwnedSemaphorePermit,
+    _tenant_permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Turns {
-    pub fn new(count: usize) -> Turns {
-        Turns { tenants: Tenants::new(count), all: Arc::new(Semaphore::new(count)) }
+impl FairSemaphore {
+    pub fn new(count: usize) -> FairSemaphore {
+        FairSemaphore { tenants: Tenants::new(count), all: Arc::new(Semaphore::new(count)) }
     }
 
-    pub async fn enter(&self, tenant: Option<&Name>) -> Turn {
-        let _of_tenant = OptionFuture::from(tenant.map(|tenant| self.tenants.enter(tenant))).await;
-        Turn {
-            _of_all: self.all.clone().acquire_owned().await.expect("the semaphore is never closed"),
-            _of_tenant,
+    pub async fn enter(&self, tenant: Option<&Name>) -> FairPermit {
+        let _tenant_permit =
+            OptionFuture::from(tenant.map(|tenant| self.tenants.enter(tenant))).await;
+        FairPermit {
+            _permit: self.all.clone().acquire_owned().await.expect("the semaphore is never closed"),
+            _tenant_permit,
         }
     }
 }
@@ -72,11 +73,11 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn a_tenant_leaves_turns_to_the_others() {
-        let turns = Turns::new(8);
+    fn a_tenant_leaves_permits_to_the_others() {
+        let semaphore = FairSemaphore::new(8);
         let take_all = |tenant: &str| {
             let tenant = Name::new(tenant).unwrap();
-            Vec::from_iter(std::iter::from_fn(|| turns.enter(Some(&tenant)).now_or_never()))
+            Vec::from_iter(std::iter::from_fn(|| semaphore.enter(Some(&tenant)).now_or_never()))
         };
         let taken = ["greedy", "other"].map(take_all);
         assert_eq!(taken.map(|own| own.len()), [6, 2]);

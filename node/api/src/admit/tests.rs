@@ -6,9 +6,9 @@ fn ms(ms: u64) -> Duration {
 }
 
 /// Two calls may run and two may wait. A slot that is dropped goes to the call that has waited
-/// longest. None waits longer than configured.
+/// longest. No call waits longer than configured.
 #[test]
-fn places_become_free_and_waiting_ends() {
+fn slots_become_free_and_waiting_ends() {
     SimWorld::run(1, |world| async move {
         let env = world.env("api");
         let options = AdmitOptions {
@@ -63,7 +63,7 @@ fn places_become_free_and_waiting_ends() {
 
 /// Sending an answer does not count as run time, and a few slow readers keep no call out.
 #[test]
-fn only_evaluating_takes_a_place_until_much_is_being_sent() {
+fn only_evaluating_takes_a_slot_until_much_is_being_sent() {
     SimWorld::run(2, |world| async move {
         let env = world.env("api");
         let options = AdmitOptions { running_max: 1, sending_max: 10, ..AdmitOptions::default() };
@@ -88,7 +88,7 @@ fn only_evaluating_takes_a_place_until_much_is_being_sent() {
 }
 
 #[test]
-fn calls_that_wait_for_a_version_are_bounded_and_take_no_place() {
+fn calls_that_wait_for_a_version_are_bounded_and_take_no_slot() {
     SimWorld::run(3, |world| async move {
         let env = world.env("api");
         let admission =
@@ -102,7 +102,7 @@ fn calls_that_wait_for_a_version_are_bounded_and_take_no_place() {
 }
 
 #[test]
-fn a_tenant_waits_within_its_share_and_others_do_not() {
+fn a_tenant_waits_within_its_quota_and_others_do_not() {
     SimWorld::run(1, |world| async move {
         let env = world.env("api");
         let admission =
@@ -110,8 +110,10 @@ fn a_tenant_waits_within_its_share_and_others_do_not() {
         let [greedy, other] = ["greedy", "other"].map(|name| Name::new(name).unwrap());
         let admit = async |tenant: &Name| {
             let deadline = env.now() + ms(1000);
-            let share = admission.share(tenant, deadline).await?;
-            Ok::<_, CallError>(admission.query(None, deadline).await?.counted_as(Some(share)))
+            let permit = admission.tenant_permit(tenant, deadline).await?;
+            Ok::<_, CallError>(
+                admission.query(None, deadline).await?.with_tenant_permit(Some(permit)),
+            )
         };
         let mut running = Vec::new();
         for _ in 0..3 {

@@ -1,25 +1,25 @@
 //! Finds the database that a call names, and gives the call the operations of that database.
 //!
-//! Each [`Database`] has its own operations, whose questions to views carry its id and whose
-//! entries carry its envelope. So an operation cannot reach another database. All databases share
-//! the limits of the node, and the memory of its caches ([`Common`]).
+//! Each [`Database`] has its own operations, whose requests to views carry its id and whose entries
+//! carry its envelope. So an operation cannot reach another database. All databases share the
+//! limits of the node, and the memory of its caches ([`Common`]).
 //!
 //! [`resolve`] turns a name into a database, and [`open`] remembers the result, so that the next
-//! call needs no round trip. What it remembers may be outdated by a drop. Views refuse the id then,
+//! call needs no round trip. A drop may outdate the remembered result. Views refuse the id then,
 //! and [`serve`] resolves the name again. An operation that needs no view for its answer
 //! [confirms](crate::source::Sources::confirm) its database instead. [`list`] answers which
 //! databases there are.
 //!
 //! A database that is not in use takes no memory here. The database `default` needs no catalog, so
-//! it also works with older views.
+//! it also works under command formats that have no databases.
 
 mod list;
 mod open;
 mod resolve;
 mod serve;
 
-pub(crate) use resolve::{Wanted, did_not_exist};
-pub(crate) use serve::{ATTEMPTS_MAX, midway};
+pub(crate) use resolve::{WantedDatabase, did_not_exist};
+pub(crate) use serve::{ATTEMPTS_MAX, dropped_midway};
 
 use crate::admit::Limit;
 use crate::settings::Settings;
@@ -31,7 +31,7 @@ use beam_fanout::exposure::Requests;
 use beam_remote::log::RemoteLog;
 use beam_wire::database;
 use beam_wire::env::Env;
-use open::Open;
+use open::OpenDatabases;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ use std::time::Duration;
 pub(crate) struct Databases {
     common: Common,
     pub default: Arc<Database>,
-    open: Open,
+    open: OpenDatabases,
 }
 
 /// What the operations of all databases share.
@@ -49,7 +49,7 @@ pub(crate) struct Common {
     /// For how long the log retains entries.
     pub log_keep: Option<Duration>,
     pub versions: Arc<Versions>,
-    /// The services of `default`, from which the services of other databases are made.
+    /// The sources of the database `default`, from which those of other databases are derived.
     pub sources: Arc<Sources>,
     pub requests: Arc<Requests>,
     pub registry: Arc<query::Registry>,
@@ -73,7 +73,7 @@ pub(crate) struct Database {
 impl Databases {
     pub fn new(common: Common) -> Databases {
         let default = Arc::new(common.operations(common.sources.clone()));
-        Databases { common, default, open: Open::default() }
+        Databases { common, default, open: OpenDatabases::default() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The live databases that calls have used lately, by name.
 //!
-//! Closing one loses nothing but what is cached of it. A call that uses it meanwhile goes on.
+//! Closing a database only drops its caches. A call that still uses the database goes on.
 
 use super::{Database, Databases};
 use beam_wire::database;
@@ -16,24 +16,26 @@ use tokio::time::Instant;
 /// trip to a view.
 const IDLE_MAX: Duration = Duration::from_secs(300);
 
-/// The shapes of all open databases together: four times what one database may have.
+/// The limit on the cached shapes of all open databases together: four times what one database may
+/// have.
 const SHAPE_FACTS_MAX: usize = 1_000_000;
 
-/// At most one for each live database, of a few KiB without its shapes.
+/// The open databases by name. There is at most one entry for each live database, of a few KiB
+/// without its shapes.
 #[derive(Default)]
-pub(super) struct Open(Mutex<BTreeMap<DatabaseName, Opened>>);
+pub(super) struct OpenDatabases(Mutex<BTreeMap<DatabaseName, OpenDatabase>>);
 
-struct Opened {
+struct OpenDatabase {
     database: Arc<Database>,
-    /// Whose catalog has it. A recovery may lose a creation without a drop, and so does another log
-    /// at the same addresses.
+    /// The epoch and the log in whose catalog the database was found. A database can vanish without
+    /// a drop: in a recovery, or when another log takes over the same addresses.
     epoch: Epoch,
     log: Option<LogIdentity>,
     used: Instant,
 }
 
 impl Databases {
-    /// The database that had a name when this node last looked.
+    /// The database that had this name when this node last resolved it, if it is still open.
     pub(super) async fn opened(&self, name: &DatabaseName) -> Option<Arc<Database>> {
         let versions = &self.common.versions;
         let log = versions.identity().await;
@@ -46,7 +48,8 @@ impl Databases {
         Some(opened.database.clone())
     }
 
-    /// The operations of a database that a catalog has as live.
+    /// Returns the operations of a database that a catalog lists as live, and keeps them for later
+    /// calls.
     pub(super) fn keep_open(
         &self,
         entry: &database::Database,
@@ -66,7 +69,7 @@ impl Databases {
                 let used = self.common.env.now();
                 open.insert(
                     entry.name.clone(),
-                    Opened { database: database.clone(), epoch, log, used },
+                    OpenDatabase { database: database.clone(), epoch, log, used },
                 );
                 database
             }
@@ -88,8 +91,8 @@ impl Databases {
         }
     }
 
-    /// Closes the idle databases, and those that were used least recently while all have too many
-    /// shapes.
+    /// Closes the idle databases. If the others have too many cached shapes in all, it also closes
+    /// the least recently used ones.
     pub fn close_idle(&self) {
         let now = self.common.env.now();
         let mut open = self.open();
@@ -109,7 +112,7 @@ impl Databases {
         }
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<DatabaseName, Opened>> {
+    fn open(&self) -> MutexGuard<'_, BTreeMap<DatabaseName, OpenDatabase>> {
         self.open.0.lock().expect("no holder panics")
     }
 }

@@ -13,29 +13,29 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The database that a call asks for.
-pub(crate) struct Wanted {
+pub(crate) struct WantedDatabase {
     pub name: DatabaseName,
     pub(super) position: Position,
     may_read_dropped: bool,
 }
 
-impl Wanted {
+impl WantedDatabase {
     /// Opens a call. A name that the caller may not use gets the same error as one that does not
     /// exist.
     pub fn of<C: Call>(
         call: Incoming,
         position: impl FnOnce(&C) -> Position,
-    ) -> Result<(Wanted, Handle<C>), CallError> {
+    ) -> Result<(WantedDatabase, Handle<C>), CallError> {
         let (key, call) = call.open_in_database::<C>()?;
         let name = key.map(|key| key.name().cloned()).transpose()?.unwrap_or_default();
         if !call.grant().allows(&name) {
             return Err(name.not_found());
         }
         let may_read_dropped = call.grant().is_cluster_admin(&call.peer.identity);
-        Ok((Wanted { name, position: position(&call.request), may_read_dropped }, call))
+        Ok((WantedDatabase { name, position: position(&call.request), may_read_dropped }, call))
     }
 
-    /// The entry that it means in a catalog.
+    /// The entry of a catalog that the name means at the call's position.
     fn choose<'a>(&self, catalog: &'a Catalog) -> Result<&'a database::Database, CallError> {
         let live = catalog.live().find(|entry| entry.name == self.name);
         let Position::Exact(exact) = self.position else {
@@ -65,7 +65,7 @@ impl Databases {
     /// The database that a call probably means. It may be dropped by now.
     pub(crate) async fn find(
         &self,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         deadline: Instant,
     ) -> Result<Arc<Database>, CallError> {
         if wanted.name.is_default() {
@@ -76,7 +76,7 @@ impl Databases {
 
     async fn find_other(
         &self,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         deadline: Instant,
     ) -> Result<Arc<Database>, CallError> {
         let versions = &self.common.versions;
@@ -113,7 +113,7 @@ impl Databases {
     /// The database that a call means, after views have refused the one that was found.
     pub async fn find_again(
         &self,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         refused: &Arc<Database>,
         deadline: Instant,
     ) -> Result<Arc<Database>, CallError> {
@@ -123,7 +123,7 @@ impl Databases {
 
     async fn find_latest(
         &self,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         deadline: Instant,
     ) -> Result<Arc<Database>, CallError> {
         let latest = self.common.versions.resolve(Position::Latest, deadline).await?;
@@ -132,7 +132,7 @@ impl Databases {
 
     async fn find_at(
         &self,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         at: Version,
         deadline: Instant,
     ) -> Result<Arc<Database>, CallError> {
@@ -148,7 +148,8 @@ impl Databases {
         let (database, last) = match entry.dropped {
             Some(dropped) => (Arc::new(common.database(entry.clone())), LogIndex(dropped.0 - 1)),
             None => {
-                // From here on, each position but an exact one has the database.
+                // Wait for the views, so that every position except an exact one has the database
+                // from here on.
                 common
                     .versions
                     .wait_until_recent(Version { index: entry.created, ..at }, deadline)
@@ -194,7 +195,8 @@ mod tests {
             (&without_live, Position::Latest, true, not_found()),
         ];
         for (catalog, position, may_read_dropped, expected) in cases {
-            let chosen = Wanted { name: name.clone(), position, may_read_dropped }.choose(catalog);
+            let chosen =
+                WantedDatabase { name: name.clone(), position, may_read_dropped }.choose(catalog);
             assert_eq!(
                 chosen.map(|entry| entry.id.0).map_err(|error| error.message),
                 expected,

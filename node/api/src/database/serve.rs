@@ -1,25 +1,26 @@
-//! Confirms the database of a call, and words the errors of one that has gone.
+//! Confirms the database of a call, and words the errors for a database that was dropped.
 
-use super::{Database, Databases, Wanted};
+use super::{Database, Databases, WantedDatabase};
 use beam_wire::message::Call;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, Position, Problem};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// A further attempt needs another drop of the same name, or views that have fallen back behind its
-/// creation.
+/// How often a call resolves the name of its database. An attempt fails only after another drop of
+/// that name, or if views have fallen back behind the creation.
 pub(crate) const ATTEMPTS_MAX: usize = 3;
 
 impl Databases {
-    /// The database of a call that cannot run again, once it is confirmed at the call's position.
+    /// Opens a call that cannot run again, and returns its database once that is confirmed at the
+    /// call's position.
     pub async fn confirmed<C: Call>(
         &self,
         call: Incoming,
         deadline: Instant,
         position: impl FnOnce(&C) -> Position,
     ) -> Result<(Arc<Database>, Handle<C>), CallError> {
-        let (wanted, call) = Wanted::of(call, position)?;
+        let (wanted, call) = WantedDatabase::of(call, position)?;
         if wanted.name.is_default() {
             return Ok((self.default.clone(), call));
         }
@@ -39,8 +40,8 @@ impl Databases {
 }
 
 impl Database {
-    /// The error of an operation that does not run again. A view's refusal would show the id, and
-    /// not the name.
+    /// Makes a `NoDatabase` error name this database, for an operation that does not run again. A
+    /// view's refusal would show the id, and not the name.
     pub fn with_name(&self, error: CallError) -> CallError {
         let name = &self.entry().name;
         let is_named =
@@ -49,9 +50,9 @@ impl Database {
     }
 }
 
-/// The error of a read that has sent replies. Its version had the database, so the catalog has
-/// forgotten that since.
-pub(crate) fn midway(error: CallError) -> CallError {
+/// Turns `NoDatabase` into `TooOld`, for a read that has already sent replies. The database existed
+/// at the version of the read, so it was dropped and the catalog has forgotten it since.
+pub(crate) fn dropped_midway(error: CallError) -> CallError {
     match error.code {
         Code::NoDatabase => CallError::never(
             Code::TooOld,
@@ -61,7 +62,7 @@ pub(crate) fn midway(error: CallError) -> CallError {
     }
 }
 
-impl Wanted {
+impl WantedDatabase {
     /// The error of a call whose name has meant another database at each attempt.
     pub fn unsettled(&self) -> CallError {
         let message =

@@ -4,7 +4,7 @@
 //! was changed from 41 to 42, and later to 43, undoing the first change would give her two ages. So
 //! a later change conflicts if the revert changes another value of its property. A later change of
 //! the very same fact has done a part of the revert's work, and is no conflict. A write that has
-//! [restated](super::restated) a fact is one, although it has changed nothing.
+//! [restated](super::restated) a fact is a conflict, although it has changed nothing.
 //!
 //! This is a join of two differences by subject. It reads the later changes in pages, and asks for
 //! the earlier ones of each page's subjects. If the revert is small, only the later changes of its
@@ -24,7 +24,7 @@ use std::collections::VecDeque;
 /// A subject, a predicate and a graph.
 pub(super) type Property = [TermId; 3];
 
-/// The values that one revert can skip. They take up to 250 MB.
+/// The most values that one revert can skip. They take up to 250 MB.
 const SKIPPED_MAX: usize = 1 << 20;
 
 fn property(fact: &Fact) -> Property {
@@ -35,9 +35,9 @@ fn property(fact: &Fact) -> Property {
 #[derive(Default)]
 pub(super) struct Conflicts {
     pub count: u64,
-    /// The first few.
+    /// The first [`CONFLICTS_LISTED_MAX`] conflicts, for the report.
     pub listed: Vec<Changed>,
-    /// What stays as it is, if conflicts are to be skipped.
+    /// The values that the revert leaves as they are; none unless conflicts are to be skipped.
     pub skipped: Option<Skipped>,
 }
 
@@ -47,12 +47,12 @@ pub(super) struct Skipped {
     changed: HashSet<Property>,
     /// The facts that were stated again.
     restated: HashSet<Fact>,
-    /// The properties of those facts get no old value back.
+    /// The properties of the restated facts. They get no old value back.
     of_restated: HashSet<Property>,
 }
 
 impl Conflicts {
-    /// Whether a change is not to be undone.
+    /// Whether the revert leaves this change in place because of a conflict.
     pub fn skips(&self, Changed { fact, inserted, .. }: &Changed) -> bool {
         let Some(Skipped { changed, restated, of_restated }) = &self.skipped else { return false };
         changed.contains(&property(fact))
@@ -119,7 +119,8 @@ impl Past {
                 let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.span.clone() };
                 let since =
                     Span { after: undone.span.at.index, at: later.at, ..of_subjects.clone() };
-                let mut done_already = Ascending::of(fanout.difference(since, None, IDLE_MAX));
+                let mut done_already =
+                    DifferenceCursor::of(fanout.difference(since, None, IDLE_MAX));
                 let mut earlier = undone.changes_in(self, of_subjects);
                 while let Some(page) = earlier.try_next().await? {
                     for Changed { fact, .. } in page {
@@ -149,15 +150,16 @@ pub(super) fn subjects(changes: &[Changed]) -> Vec<TermId> {
         .collect()
 }
 
-/// A difference that is searched for ascending facts.
-pub(super) struct Ascending<'a> {
+/// A cursor over the pages of a difference. [`DifferenceCursor::has`] must be asked for facts in
+/// ascending order.
+pub(super) struct DifferenceCursor<'a> {
     pages: ChangePages<'a>,
     page: VecDeque<Changed>,
 }
 
-impl<'a> Ascending<'a> {
+impl<'a> DifferenceCursor<'a> {
     pub fn of(pages: ChangePages<'a>) -> Self {
-        Ascending { pages: pages.fuse().boxed(), page: VecDeque::new() }
+        DifferenceCursor { pages: pages.fuse().boxed(), page: VecDeque::new() }
     }
 
     pub async fn has(&mut self, fact: &Fact) -> Result<bool, CallError> {

@@ -1,6 +1,6 @@
 //! Streams what two versions differ in, with the terms of the facts.
 
-use super::loads::Chosen;
+use super::loads::EntryFilter;
 use super::{IDLE_MAX, Past};
 use async_fn_stream::try_fn_stream;
 use beam_engine::CHUNK_BYTES;
@@ -30,10 +30,12 @@ impl Past {
         let at = span.at;
         let mut reply = DifferenceReply::default();
         call.reply(&reply).await?;
-        let chosen = &Chosen::of(self, call.request.options.load, &span, deadline).await?;
+        let entry_filter =
+            &EntryFilter::of(self, call.request.options.load, &span, deadline).await?;
         let pages = self.sources.fanout.difference(span, None, IDLE_MAX);
-        let pages = pages
-            .map_ok(|page| page.into_iter().filter(|change| chosen.contains(change.by)).collect());
+        let pages = pages.map_ok(|page| {
+            page.into_iter().filter(|change| entry_filter.contains(change.by)).collect()
+        });
         let mut changes = self.with_terms(at, pages.boxed());
         let mut bytes = 0;
         while let Some((_, change)) = changes.try_next().await? {
@@ -47,8 +49,8 @@ impl Past {
         call.reply(&reply).await
     }
 
-    /// Each change with the version that made it, and with its terms. Views keep the terms of
-    /// deleted facts as long as the facts.
+    /// Streams each change of `pages` with its terms and with the version that made it. Views keep
+    /// the terms of deleted facts as long as the facts.
     pub(super) fn with_terms<'a>(
         &'a self,
         at: Version,
@@ -69,7 +71,7 @@ impl Past {
         }))
     }
 
-    /// Some facts in their order, with their terms.
+    /// Looks up the terms of some facts, and streams both in batches, in the order of the facts.
     pub(super) fn batches(
         &self,
         at: Version,

@@ -8,7 +8,7 @@
 //! copied meanwhile may lack the terms of deleted facts, and so may one whose history passes them
 //! before the commit.
 
-use super::conflicts::{Ascending, Conflicts};
+use super::conflicts::{Conflicts, DifferenceCursor};
 use super::undone::Undone;
 use super::{IDLE_MAX, Past};
 use crate::write::Parts;
@@ -39,18 +39,18 @@ pub(super) struct Counts {
     pub predicates: BTreeSet<TermId>,
 }
 
-/// See the top of this file.
+/// Streams the inverse of the undone changes, to count, validate or write it.
 pub(super) struct Inverse<'a> {
     pub past: &'a Past,
     pub undone: &'a Undone,
-    /// The changes since then.
+    /// The span of the changes that came after the undone ones.
     pub later: Span,
     pub conflicts: &'a Conflicts,
     /// The number of facts that were found so far.
     pub progress: &'a AtomicU64,
 }
 
-/// What the last step adds to the parts.
+/// Facts of the inverse, on their way to the step that builds parts.
 enum InverseChanges {
     Delete(Vec<Fact>),
     Insert(Batch),
@@ -103,7 +103,8 @@ impl Inverse<'_> {
         Ok(futures::try_join!(finding, looking_up, building)?.0)
     }
 
-    /// All facts in memory, so that they can be validated although the log has none of them.
+    /// Collects all facts in memory, so that they can be validated without being appended to the
+    /// log.
     pub async fn as_write(&self) -> Result<Write, CallError> {
         let mut write = Write::clearing(&[], &self.past.sources.limits);
         let mut add = |builder: PartBuilder| {
@@ -132,9 +133,10 @@ impl Inverse<'_> {
         Ok(write)
     }
 
-    /// Counts the changes, and passes them on.
+    /// Counts the changes to undo, and sends their pages to `to` if that is given.
     async fn find(&self, to: Option<mpsc::Sender<Vec<Changed>>>) -> Result<Counts, CallError> {
-        let (mut pages, mut counts) = (self.remaining(), Counts::default());
+        let mut pages = self.remaining();
+        let mut counts = Counts::default();
         while let Some(page) = pages.try_next().await? {
             let deleted = page.iter().filter(|change| change.inserted).count() as u64;
             counts.deleted += deleted;
@@ -151,11 +153,12 @@ impl Inverse<'_> {
         Ok(counts)
     }
 
-    /// The changes that are to be undone. A later change of the same fact has undone it already.
+    /// Streams the changes that are still to be undone. A change is left out if it is skipped, or
+    /// if a later change of the same fact has undone it already.
     fn remaining(&self) -> BoxStream<'_, Result<Vec<Changed>, CallError>> {
         let fanout = &self.past.sources.fanout;
         let mut pages = self.undone.changes_in(self.past, self.undone.span.clone());
-        let mut later = Ascending::of(fanout.difference(self.later.clone(), None, IDLE_MAX));
+        let mut later = DifferenceCursor::of(fanout.difference(self.later.clone(), None, IDLE_MAX));
         Box::pin(try_fn_stream(move |out| async move {
             while let Some(page) = pages.try_next().await? {
                 let mut remaining = Vec::with_capacity(page.len());

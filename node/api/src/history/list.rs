@@ -6,19 +6,20 @@ use beam_wire::message::view::{EntryEffect, Span};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Position, Version};
 use tokio::time::Instant;
 
-/// Views read all changes of the entries that they are asked for. So they are asked for the newest
-/// few, and then for so many times more.
+/// Views read all changes of the entries that they are asked for. So the first request covers only
+/// the newest few entries, and each further request covers this many times more.
 const WINDOW_GROWTH: u64 = 8;
 
 impl Past {
-    /// Lists each transaction by itself.
+    /// Lists one row for each transaction, without grouping the transactions of a load.
     pub(super) async fn list(
         &self,
         request: &ApiHistory,
         deadline: Instant,
     ) -> Result<History, CallError> {
         let span = self.listed_span(request, deadline).await?;
-        let (at, limit) = (span.at, request.limit);
+        let at = span.at;
+        let limit = request.limit;
         let mut effects = self.effects(span, limit + 1, deadline).await?;
         let more_until =
             effects.get(limit as usize).map(|effect| Version { index: effect.index, ..at });
@@ -26,7 +27,7 @@ impl Past {
         Ok(History { transactions: self.records(at.epoch, effects, deadline).await, more_until })
     }
 
-    /// The entries and the facts that a valid request names.
+    /// Checks a request, and returns the span of entries and facts that it lists.
     pub(super) async fn listed_span(
         &self,
         request: &ApiHistory,
@@ -50,7 +51,8 @@ impl Past {
         Ok(span_of(subset, after, at))
     }
 
-    /// Adds the times and the writers that the log has.
+    /// Turns effects into records, with the times and the writers from the log if it still has
+    /// them.
     pub(super) async fn records(
         &self,
         epoch: Epoch,
@@ -79,14 +81,17 @@ impl Past {
         effects.into_iter().map(record).collect()
     }
 
-    /// The newest effects of that part of a span which the history still has.
+    /// Returns the effects of up to `limit` entries of a span, newest first, as far back as the
+    /// history reaches.
     pub(super) async fn effects(
         &self,
         mut span: Span,
         limit: u32,
         deadline: Instant,
     ) -> Result<Vec<EntryEffect>, CallError> {
-        let (first, mut effects, mut window) = (span.after, Vec::new(), u64::from(limit));
+        let first = span.after;
+        let mut effects = Vec::new();
+        let mut window = u64::from(limit);
         while effects.len() < limit as usize {
             let oldest = self.oldest(span.at)?.index;
             span.after = LogIndex(span.at.index.0.saturating_sub(window)).max(first).max(oldest);
@@ -100,7 +105,7 @@ impl Past {
                 .await
             {
                 Ok(found) => effects.extend(found),
-                // The history has moved on meanwhile.
+                // The views have dropped the oldest part of the history meanwhile.
                 Err(error) if error.code == Code::TooOld => {
                     self.read_own_oldest(deadline).await;
                     if self.oldest(span.at)?.index > oldest {

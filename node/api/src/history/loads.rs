@@ -1,9 +1,9 @@
 //! Finds which entries belong to which load, by the [receipts](beam_wire::load) that they have
 //! inserted.
 //!
-//! Most receipts are deleted by now, so no difference of the whole history has them. The effects of
-//! the entries show which ones have inserted any. A difference that ends at such an entry has its
-//! receipts, and those of the entries just before it.
+//! Most receipts are deleted again later, so a difference over the whole history lacks them. The
+//! effects of the entries show which entries have inserted receipts. A difference that ends at such
+//! an entry has its receipts, and those of the entries just before it.
 
 use super::{IDLE_MAX, Past};
 use beam_wire::load::{LoadReceipt, SUBJECT_ID};
@@ -15,16 +15,16 @@ use futures::TryStreamExt;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// The entries whose receipts one difference reads.
+/// The number of entries whose receipts one difference reads.
 const READ_ENTRIES: u64 = 4096;
 
 /// The receipts of some entries, which are read when they are needed, from the newest entry
 /// backwards.
 pub(super) struct Receipts<'a> {
     past: &'a Past,
-    /// The entries after this one count.
+    /// Only the entries after this index count.
     after: LogIndex,
-    /// The entries after this version are searched.
+    /// The entries after this version have been searched already.
     searched: Version,
     /// The searched entries that have inserted receipts. None stands for receipts that are not read
     /// yet.
@@ -33,12 +33,12 @@ pub(super) struct Receipts<'a> {
 }
 
 impl<'a> Receipts<'a> {
-    /// Returns the receipts of the entries after `after` up to `at`.
+    /// Makes a reader for the receipts of the entries after `after` and up to `at`.
     pub fn new(past: &'a Past, after: LogIndex, at: Version, deadline: Instant) -> Receipts<'a> {
         Receipts { past, after, searched: at, entries: BTreeMap::new(), deadline }
     }
 
-    /// The load of an entry.
+    /// The load that the entry at `index` belongs to, if any.
     pub async fn load_of(&mut self, index: LogIndex) -> Result<Option<LoadId>, CallError> {
         if index <= self.searched.index {
             self.searched.index = index;
@@ -48,13 +48,13 @@ impl<'a> Receipts<'a> {
         Ok(self.of(index).first().map(|receipt| receipt.load))
     }
 
-    /// The entries of a load up to one, oldest first.
+    /// The entries of a load up to `last`, oldest first.
     pub async fn entries_of(
         &mut self,
         load: LoadId,
         last: LogIndex,
     ) -> Result<Vec<LogIndex>, CallError> {
-        // A recovery may have cut the log before the place at which the load was named.
+        // A recovery may have ended the log before the index at which the load's id was made.
         let born = load.born.min(LogIndex(last.0.saturating_sub(1)));
         self.search(born).await?;
         let candidates = Vec::from_iter(self.entries.range(born..=last).map(|(index, _)| *index));
@@ -66,7 +66,7 @@ impl<'a> Receipts<'a> {
         Ok(candidates.into_iter().filter(is_member).collect())
     }
 
-    /// The receipts of an entry that were read.
+    /// The receipts of an entry; empty if it has none, or if they are not read yet.
     pub fn of(&self, index: LogIndex) -> &[LoadReceipt] {
         self.entries.get(&index).and_then(Option::as_deref).unwrap_or_default()
     }
@@ -91,8 +91,8 @@ impl<'a> Receipts<'a> {
         Ok(())
     }
 
-    /// Reads the receipts of an entry, if it has any, and those of earlier entries that it still
-    /// has.
+    /// Reads the receipts of an entry, if it has any. The same request returns the receipts of
+    /// earlier entries that still exist at this one.
     async fn read(&mut self, index: LogIndex) -> Result<(), CallError> {
         if self.entries.get(&index).is_none_or(Option::is_some) {
             return Ok(());
@@ -122,24 +122,24 @@ fn span(after: LogIndex, at: Version) -> Span {
 }
 
 /// The entries of a span whose changes count: all, or those of one load.
-pub(super) struct Chosen {
+pub(super) struct EntryFilter {
     of_load: Option<BTreeSet<LogIndex>>,
 }
 
-impl Chosen {
-    pub const ALL: Chosen = Chosen { of_load: None };
+impl EntryFilter {
+    pub const ALL: EntryFilter = EntryFilter { of_load: None };
 
     pub async fn of(
         past: &Past,
         load: Option<LoadId>,
         span: &Span,
         deadline: Instant,
-    ) -> Result<Chosen, CallError> {
-        let Some(load) = load else { return Ok(Chosen::ALL) };
+    ) -> Result<EntryFilter, CallError> {
+        let Some(load) = load else { return Ok(EntryFilter::ALL) };
         let entries = Receipts::new(past, span.after, span.at, deadline)
             .entries_of(load, span.at.index)
             .await?;
-        Ok(Chosen { of_load: Some(entries.into_iter().collect()) })
+        Ok(EntryFilter { of_load: Some(entries.into_iter().collect()) })
     }
 
     pub fn is_all(&self) -> bool {

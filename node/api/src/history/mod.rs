@@ -1,9 +1,10 @@
 //! The past of a database.
 //!
 //! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts,
-//! and [`difference`] what two versions differ in. [`revert`] commits the [`inverse`] of what is to
-//! be [`undone`], unless it has [`conflicts`] with later work, or that has [`restated`] its facts.
-//! [`loads`] finds the transactions of a load, and [`rows`] lists each load as one row.
+//! and [`difference`] what two versions differ in. [`revert`] commits the [`inverse`] of the
+//! changes that are to be [`undone`], unless later writes have [`conflicts`] with it or have
+//! [`restated`] its facts. [`loads`] finds the transactions of a load, and [`rows`] lists each load
+//! as one row.
 //!
 //! Views know what has changed, and the time to a second. Only the log has writers and
 //! milliseconds. So lists and differences work without the log nodes, or after a truncation, and
@@ -50,7 +51,7 @@ pub(super) fn limit() -> Limit {
     Limit::new(CALLS_MAX, "calls already read the history on this node", 250)
 }
 
-/// What calls about the past need.
+/// Answers the calls about the history of one database.
 pub(crate) struct Past {
     pub env: Env,
     pub versions: Arc<Versions>,
@@ -91,8 +92,8 @@ impl Past {
         Ok(span_of(subset, after.index, at))
     }
 
-    /// Asks the views for [`Past::own_oldest`]. With an outdated value, they refuse what is too old
-    /// themselves.
+    /// Asks the views for [`Past::own_oldest`]. If that fails, the old value stays, and the views
+    /// themselves refuse versions that are too old.
     async fn read_own_oldest(&self, deadline: Instant) {
         let Ok(at) = self.versions.recent_now() else { return };
         let Sources { fanout, database, .. } = &*self.sources;
@@ -108,14 +109,15 @@ impl Past {
         }
     }
 
-    /// The oldest version of the database that can be read, in the epoch of another.
+    /// The oldest version of this database that can be read, in the epoch of `at`.
     fn oldest(&self, at: Version) -> Result<Version, CallError> {
         let own =
             LogIndex(self.own_oldest.load(Ordering::Relaxed)).max(self.sources.database.created);
         Ok(Version { index: self.oldest_of_cluster(at)?.index.max(own), ..at })
     }
 
-    /// The same for the database with the longest history.
+    /// The oldest version that the views can read for the database with the longest history, in the
+    /// epoch of `at`.
     fn oldest_of_cluster(&self, at: Version) -> Result<Version, CallError> {
         let table = self.sources.fanout.views().table();
         let of_space = |space| position::oldest(table.iter(), at.epoch, space, &[Range::ALL]);

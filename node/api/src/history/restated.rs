@@ -5,7 +5,7 @@
 //! - A revert inserts what was there before, and states nothing.
 //! - A replaced graph lists only its changes, and states all facts that the graph has afterwards.
 
-use super::conflicts::{Ascending, Conflicts, subjects};
+use super::conflicts::{Conflicts, DifferenceCursor, subjects};
 use super::undone::Undone;
 use super::{IDLE_MAX, Past};
 use crate::write::Origin;
@@ -18,7 +18,7 @@ use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
 use futures::TryStreamExt;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A search of the entries of a span.
+/// A search of the log entries of a span for facts that were stated again.
 struct Search<'a> {
     past: &'a Past,
     undone: &'a Undone,
@@ -42,9 +42,15 @@ impl Past {
         if later.after >= later.at.index || !undone.has_inserts(self).await? {
             return Ok(());
         }
-        let (stated, replaced, is_committed) = Default::default();
-        let mut search =
-            Search { past: self, undone, later, found, stated, replaced, is_committed };
+        let mut search = Search {
+            past: self,
+            undone,
+            later,
+            found,
+            stated: Vec::new(),
+            replaced: BTreeMap::new(),
+            is_committed: BTreeMap::new(),
+        };
         search.read_log().await.map_err(explain_truncation)?;
         search.compare_stated().await?;
         search.compare_replaced().await
@@ -177,7 +183,8 @@ impl Search<'_> {
         if self.is_committed(again.by).await? { self.found.add_restated(again) } else { Ok(()) }
     }
 
-    /// An entry whose verdict the views have forgotten counts as committed.
+    /// Whether the entry at `index` was committed. An entry whose verdict the views have forgotten
+    /// counts as committed.
     async fn is_committed(&mut self, index: LogIndex) -> Result<bool, CallError> {
         if let Some(known) = self.is_committed.get(&index) {
             return Ok(*known);
@@ -195,10 +202,10 @@ impl Search<'_> {
 }
 
 impl<'a> Search<'a> {
-    /// The facts at the end of a span that a later version lacks.
-    fn deleted_up_to(&self, at: Version, span: &Span) -> Ascending<'a> {
+    /// The facts that exist at the end of `span`, and are deleted at the later version `at`.
+    fn deleted_up_to(&self, at: Version, span: &Span) -> DifferenceCursor<'a> {
         let since = Span { after: span.at.index, at, ..span.clone() };
-        Ascending::of(self.past.sources.fanout.difference(since, Some(false), IDLE_MAX))
+        DifferenceCursor::of(self.past.sources.fanout.difference(since, Some(false), IDLE_MAX))
     }
 }
 
@@ -207,6 +214,7 @@ fn explain_truncation(error: CallError) -> CallError {
         return error;
     }
     let message = "the log has truncated later writes, which may have stated facts again that \
-                   this revert deletes: force the revert to delete them anyway. Nothing was changed";
+                   this revert deletes: force the revert to delete them anyway. Nothing was \
+                   changed";
     CallError::never(Code::TooOld, message)
 }

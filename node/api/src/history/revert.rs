@@ -4,7 +4,7 @@
 //! 2. It appends the [inverse](super::inverse) of the difference in parts.
 //! 3. It looks for conflicts with what was committed meanwhile, and commits.
 //!
-//! The read set covers the time between that last look and the commit. It has the subjects and
+//! The read set covers the time between that last check and the commit. It has the subjects and
 //! predicates that a small revert changes, and only the predicates of a large one. After a conflict
 //! there, only the last step is repeated, and the pipeline lets it go before steady writers.
 
@@ -12,7 +12,9 @@ use super::Past;
 use super::conflicts::{Conflicts, subjects};
 use super::inverse::{Counts, Inverse};
 use super::undone::Undone;
-use crate::write::{AwaitVerdict, Order, Origin, Parts, Plan, Recheck, Replan, Route, Sender};
+use crate::write::{
+    AwaitVerdict, Origin, Parts, Plan, Recheck, Replan, Route, Sender, WriteOptions,
+};
 use beam_wire::command::{AccessPath, Builder};
 use beam_wire::env::Size;
 use beam_wire::message::history::{ApiRevert, OnConflict, RevertReply, Reverted};
@@ -29,9 +31,9 @@ use tokio::time::Instant;
 
 /// How often the caller learns the progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
-/// How often a revert begins because of conflicts that came while it ran.
+/// The most plans of one revert. It plans again after conflicts that came while it ran.
 const ATTEMPTS_MAX: u32 = 5;
-/// The terms of the conflicts in one report.
+/// The size limit for the terms of the conflicts in one report.
 const LISTED_BYTES_MAX: usize = 1 << 20;
 
 /// A revert under way.
@@ -41,7 +43,7 @@ struct Reverting<'a> {
     /// All changes of `undone`, if they are few.
     small: Option<Vec<Changed>>,
     on_conflict: OnConflict,
-    /// The facts that the attempt has dealt with.
+    /// The number of facts that the current attempt has processed.
     progress: &'a AtomicU64,
     deadline: Instant,
 }
@@ -62,7 +64,7 @@ impl Past {
         self.writes.format.check_takes_bulks().await?;
         let progress = AtomicU64::new(0);
         let mut working = pin!(async {
-            undone.choose(self, load, deadline).await?;
+            undone.restrict_to_load(self, load, deadline).await?;
             let small = self.if_small(&undone).await?;
             let reverting =
                 Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
@@ -81,7 +83,8 @@ impl Past {
 
     /// All changes to undo, if a read set and a list of subjects have room for them.
     async fn if_small(&self, undone: &Undone) -> Result<Option<Vec<Changed>>, CallError> {
-        let (mut pages, mut changes) = (undone.changes_in(self, undone.span.clone()), Vec::new());
+        let mut pages = undone.changes_in(self, undone.span.clone());
+        let mut changes = Vec::new();
         while let Some(page) = pages.try_next().await? {
             changes.extend(page);
             if changes.len() > KEYS_MAX
@@ -165,7 +168,7 @@ impl Reverting<'_> {
     }
 
     async fn commit(&self, id: TransactionId, sender: &Sender) -> Result<Reverted, CallError> {
-        let order = Order {
+        let write_options = WriteOptions {
             sender,
             wait: AwaitVerdict::Always,
             replan: Replan::UpTo(ATTEMPTS_MAX),
@@ -178,13 +181,14 @@ impl Reverting<'_> {
             counts: Counts::default(),
             conflicts: Conflicts::default(),
         };
-        let written = self.past.writes.commit(&mut route, order).await?;
+        let written = self.past.writes.commit(&mut route, write_options).await?;
 
         let version = written.version;
         if written.plans == 0 {
             return self.report(version, &Counts::default(), route.conflicts).await;
         }
-        // At an earlier version, the terms need not wait until the views have applied the revert.
+        // The report looks up its terms at the version before the revert, so that it need not wait
+        // until the views have applied the revert.
         let before = Version { index: LogIndex(version.index.0 - 1), ..version };
         let reverted = self.report(before, &route.counts, route.conflicts).await.map_err(|error| {
             let message = format!(
@@ -205,8 +209,8 @@ impl Reverting<'_> {
         Ok((now, conflicts))
     }
 
-    /// Adds the conflicts up to a version: changes after one index, and facts that were stated
-    /// again after another. A forced revert does not read the log for those.
+    /// Adds the conflicts up to `at`: changes after `changed_after`, and facts that were stated
+    /// again after `stated_after`. A forced revert does not read the log for restated facts.
     async fn find_conflicts(
         &self,
         [changed_after, stated_after]: [LogIndex; 2],
@@ -261,7 +265,7 @@ impl Reverting<'_> {
         paths.iter().map(AccessPath::hash).chain([Origin::revert().as_read()]).collect()
     }
 
-    /// What is left to undo at the version `now`.
+    /// The inverse of the changes that are left to undo at the version `now`.
     fn inverse<'a>(&'a self, now: Version, conflicts: &'a Conflicts) -> Inverse<'a> {
         let later = self.later(self.undone.span.at.index, now);
         Inverse { past: self.past, undone: &self.undone, later, conflicts, progress: self.progress }

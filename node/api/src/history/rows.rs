@@ -1,8 +1,8 @@
 //! Lists the history with one row for each load.
 //!
-//! It walks the entries that have changed facts, newest first. At the first entry of a load that it
-//! meets, it sums up all entries of that load, and from then on passes over them. The next page
-//! names the loads that reach into it, so that none gets a second row.
+//! The listing walks the entries that have changed facts, newest first. At the first entry of a
+//! load that it meets, it sums up all entries of that load, and from then on passes over them. The
+//! next page names the loads that reach into it, so that none gets a second row.
 
 use super::Past;
 use super::loads::Receipts;
@@ -16,28 +16,29 @@ use beam_wire::{CallError, Code, LogIndex, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// Views read each fact that they count. Beyond so many in one page, an unfiltered list takes the
-/// numbers in the receipts.
+/// Views read each fact that they count. Once a page has counted this many, an unfiltered list
+/// takes its numbers from the receipts instead.
 const COUNTED_FACTS_MAX: u64 = 1_000_000;
-/// So many consecutive entries of listed loads are not read: they cost more than another request.
+/// A run of at least this many consecutive entries of listed loads is skipped, because reading it
+/// costs more than another request.
 const SKIPPED_ENTRIES_MIN: u64 = 16;
-/// The names of files in one row.
+/// The most file names in one row.
 const NAMES_MAX: usize = 20;
-/// A page ends after so many bytes of names, so that it fits into a frame.
+/// A page ends after this many bytes of file names, so that it fits into a frame.
 const NAMES_BYTES_MAX: usize = 512 << 10;
 
 /// A page in the making.
 struct Listing<'a> {
     past: &'a Past,
-    /// The facts, and the entries that are still to be walked.
+    /// The facts to list, and the entries that are still to be walked.
     span: Span,
     is_filtered: bool,
     is_of_one_graph: bool,
     receipts: Receipts<'a>,
     /// The loads that have a row, here or on an earlier page.
     listed: BTreeSet<LoadId>,
-    /// The entries of the listed loads, as far as they were met: for each run of consecutive ones,
-    /// its last and the one before its first.
+    /// The entries of the listed loads that were found so far, as runs of consecutive entries. The
+    /// key is the last entry of a run, and the value is the entry before its first.
     runs: BTreeMap<LogIndex, LogIndex>,
     counted_facts: u64,
     deadline: Instant,
@@ -90,7 +91,8 @@ type Row = (EntryEffect, Option<LoadRecord>);
 
 impl Listing<'_> {
     async fn walk(mut self, limit: usize) -> Result<(Vec<Row>, Option<HistoryPage>), CallError> {
-        let (mut rows, mut names_bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut names_bytes = 0;
         while let Some(effects) = self.next_effects(limit - rows.len() + 1).await? {
             for effect in effects {
                 let load = self.receipts.load_of(effect.index).await?;
@@ -119,7 +121,8 @@ impl Listing<'_> {
         Ok((rows, None))
     }
 
-    /// The next effects, without those in long runs of listed loads. None at the end.
+    /// The next effects, without those in long runs of listed loads. Returns none at the end of the
+    /// span.
     async fn next_effects(&mut self, wanted: usize) -> Result<Option<Vec<EntryEffect>>, CallError> {
         let is_long =
             |(last, before): &(&LogIndex, &LogIndex)| last.0 - before.0 >= SKIPPED_ENTRIES_MIN;
@@ -148,7 +151,7 @@ impl Listing<'_> {
         self.runs.range(index..).next().is_some_and(|(_, before)| *before < index)
     }
 
-    /// Notes the entries of a load up to one, and returns them.
+    /// Marks a load as listed, and its entries up to `last` as passed. Returns these entries.
     async fn pass_over(
         &mut self,
         load: LoadId,
@@ -161,7 +164,7 @@ impl Listing<'_> {
         Ok(entries)
     }
 
-    /// The row of a load, of which this is the newest entry that has changed facts.
+    /// Makes the row of a load. `newest` is the load's newest entry that has changed facts.
     async fn sum_up(&mut self, load: LoadId, newest: EntryEffect) -> Result<Row, CallError> {
         let mut entries = self.pass_over(load, newest.index).await?;
         let receipts = entries.iter().flat_map(|index| self.receipts.of(*index));
@@ -205,8 +208,8 @@ impl Listing<'_> {
         Ok((sum, Some(record)))
     }
 
-    /// The receipts of an entry, if each of its files has certainly added to an effect. A reader of
-    /// one graph must not learn the files of the others.
+    /// The receipts of an entry if each of their files has certainly contributed to `effect`, and
+    /// otherwise none. A reader of one graph must not learn the files of other graphs.
     fn causes_of(&self, effect: &EntryEffect) -> &[LoadReceipt] {
         let receipts = self.receipts.of(effect.index);
         let mut sent = receipts.iter().map(|receipt| receipt.facts);
@@ -221,7 +224,8 @@ impl Listing<'_> {
             return Ok(Vec::new());
         };
         let mut span = self.span.clone();
-        (span.after, span.at.index) = (LogIndex(first.0 - 1), *last);
+        span.after = LogIndex(first.0 - 1);
+        span.at.index = *last;
         let mut found = Vec::new();
         loop {
             let effects = self.past.effects(span.clone(), KEYS_MAX as u32, self.deadline).await?;

@@ -9,7 +9,7 @@ use beam_wire::{CallError, Code, Epoch, LogIndex, Timestamp, Version};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A time may be so far ahead of this node's clock: that of its caller may differ.
+/// How far a time may be ahead of this node's clock, since the caller's clock may differ.
 const SKEW_MAX: Duration = Duration::from_secs(5);
 /// How long the log nodes may take to send stamps.
 const STAMPS_WITHIN: Duration = Duration::from_secs(3);
@@ -24,7 +24,8 @@ impl Past {
         time: Timestamp,
         deadline: Instant,
     ) -> Result<Version, CallError> {
-        let (fanout, key) = (&self.sources.fanout, MarkKey::Time(time));
+        let fanout = &self.sources.fanout;
+        let key = MarkKey::Time(time);
         let mut at = self.versions.recent(deadline).await?;
         let oldest = self.oldest_of_cluster(at)?;
         let mut marks = fanout.marks(at, key, deadline).await?;
@@ -58,8 +59,8 @@ impl Past {
         }
     }
 
-    /// Searches the entries of one second for the last one up to a time. That at `first` is not
-    /// later.
+    /// Searches the entries of one second for the last entry that is not later than `time`. The
+    /// entry at `first` must not be later than `time`.
     async fn last_until(
         &self,
         time: Timestamp,
@@ -69,7 +70,8 @@ impl Past {
     ) -> Result<LogIndex, CallError> {
         // Until a stamp is found, the entries may be those that the log has truncated, whose times
         // are unknown.
-        let (mut found, mut has_stamps) = (first, false);
+        let mut found = first;
+        let mut has_stamps = false;
         for from in (first.0..=last.index.0).step_by(STAMPS_MAX) {
             let indexes = (from..=last.index.0).take(STAMPS_MAX).map(LogIndex).collect();
             for (index, stamp) in (from..).zip(self.stamps(last.epoch, indexes, deadline).await?) {
@@ -122,7 +124,8 @@ impl Past {
         self.env.timeout(PAST_WITHIN, asking).await.map_err(|_| unknown())?
     }
 
-    /// A time from which on all can be read, if `oldest` is the oldest version.
+    /// A time from which on every version can be read, given the oldest readable version. Returns
+    /// none if no entry has a time.
     async fn earliest(
         &self,
         oldest: Version,
@@ -137,7 +140,8 @@ impl Past {
     }
 }
 
-/// The true times of that entry and the next ones are unknown, so any of them may be meant.
+/// The error for an entry whose stamp is in the future. The true times of that entry and the next
+/// ones are unknown, so the caller could mean any of them.
 fn stamped_ahead(Mark { index, time }: Mark, now: Timestamp) -> CallError {
     let message = format!(
         "entry {index} has the time {time}, but it is now {now}, so a clock is or was wrong: name \

@@ -7,7 +7,7 @@
 //!   prefixes after its facts, so going back to the version of a load would otherwise keep the
 //!   facts, and lose their prefixes.
 
-use super::loads::Chosen;
+use super::loads::EntryFilter;
 use super::{IDLE_MAX, Past};
 use crate::write::{Privilege, Sender};
 use beam_engine::QueryError;
@@ -27,7 +27,7 @@ use tokio::time::Instant;
 pub(super) struct Undone {
     /// The span that contains every change to undo. It may also contain changes that stay.
     pub span: Span,
-    chosen: Chosen,
+    entry_filter: EntryFilter,
     includes_system: bool,
     /// The predicates whose facts stay in the graph of the settings.
     spared: HashSet<TermId>,
@@ -59,17 +59,18 @@ impl Undone {
             }
             _ => {}
         }
-        Ok(Undone { span, chosen: Chosen::ALL, includes_system, spared })
+        Ok(Undone { span, entry_filter: EntryFilter::ALL, includes_system, spared })
     }
 
-    /// With a load, the changes that other transactions have made between its transactions stay.
-    pub async fn choose(
+    /// Restricts the revert to the transactions of a load, if one is given. The changes that other
+    /// transactions have made between them stay.
+    pub async fn restrict_to_load(
         &mut self,
         past: &Past,
         load: Option<LoadId>,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        self.chosen = Chosen::of(past, load, &self.span, deadline).await?;
+        self.entry_filter = EntryFilter::of(past, load, &self.span, deadline).await?;
         Ok(())
     }
 
@@ -81,10 +82,10 @@ impl Undone {
 
     /// Whether the entry at an index is one of those to undo.
     pub fn contains(&self, index: LogIndex) -> bool {
-        index <= self.span.at.index && self.chosen.contains(index)
+        index <= self.span.at.index && self.entry_filter.contains(index)
     }
 
-    /// Whether undoing it may delete a fact.
+    /// Whether the undone changes include an insert, so that the revert may delete a fact.
     pub async fn has_inserts(&self, past: &Past) -> Result<bool, CallError> {
         let mut pages = past.sources.fanout.difference(self.span.clone(), Some(true), IDLE_MAX);
         while let Some(page) = pages.try_next().await? {
@@ -95,9 +96,10 @@ impl Undone {
         Ok(false)
     }
 
-    /// The entry after which other writers may have come.
+    /// The last entry up to which all entries of the span are undone. Entries of other writers may
+    /// follow it.
     pub fn end_of_own_entries(&self) -> LogIndex {
-        if self.chosen.is_all() {
+        if self.entry_filter.is_all() {
             return self.span.at.index;
         }
         let mut end = self.span.after;
@@ -108,7 +110,7 @@ impl Undone {
     }
 
     fn covers(&self, Changed { fact, by, .. }: &Changed) -> bool {
-        if *by <= self.span.at.index && !self.chosen.contains(*by) {
+        if *by <= self.span.at.index && !self.entry_filter.contains(*by) {
             return false;
         }
         let is_spared = fact.graph == RESERVED.settings && self.spared.contains(&fact.predicate);
@@ -117,8 +119,8 @@ impl Undone {
 }
 
 impl Past {
-    /// The predicates of the prefixes that were added during a span of data, if it has changes and
-    /// several entries.
+    /// The predicates of the prefixes that were added during the span `data`. The list is empty
+    /// unless the span has several entries and changes data.
     async fn prefixes_beside_data(&self, data: &Span) -> Result<Vec<TermId>, CallError> {
         if data.after.next() >= data.at.index {
             return Ok(Vec::new());

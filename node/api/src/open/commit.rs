@@ -2,19 +2,19 @@
 //! is repeated.
 //!
 //! After a conflict, a transaction whose client has seen no result is planned again at the latest
-//! version. So is one at the level read committed, unless its client has seen the changes of an
-//! update. Any other conflict is for the client to resolve.
+//! version. A transaction at the level read committed is also planned again, unless its client has
+//! seen the changes of an update. Any other conflict is for the client to resolve.
 //!
 //! A node that does not hold the transaction cannot know whether a commit is still on its way to
 //! the log. So it searches the log, and aborts the transaction if it finds none. A commit that
 //! arrives after the abort is a duplicate of it, and fails.
 
-use super::step::{KeptStep, Progress, ReplayLog, Writer};
+use super::step::{Progress, ReplayLog, ReplayStep, Writer};
 use super::{Transaction, Transactions, lock};
-use crate::database::{Databases, Wanted};
+use crate::database::{Databases, WantedDatabase};
 use crate::update::{Facts, Planner, refusal};
 use crate::write::{
-    AwaitVerdict, Order, Parts, Plan, PlannedWrite, Privilege, Replan, Route, Sender, Writes,
+    AwaitVerdict, Parts, Plan, PlannedWrite, Privilege, Replan, Route, Sender, WriteOptions, Writes,
 };
 use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
@@ -32,7 +32,7 @@ impl Transactions {
     pub(super) async fn commit(
         &self,
         databases: &Databases,
-        wanted: &Wanted,
+        wanted: &WantedDatabase,
         ApiCommit { transaction: opened, may_write, options }: &ApiCommit,
         client: &Identity,
         origin: Origin,
@@ -78,13 +78,13 @@ impl Transaction {
         check_rights(&progress, rights)?;
         let may_replan = self.isolate(&mut progress, origin.deadline).await?;
 
-        let (steps, _held) = match std::mem::replace(&mut progress.kept, ReplayLog::Nothing) {
+        let (steps, _held) = match std::mem::replace(&mut progress.replay_log, ReplayLog::Nothing) {
             ReplayLog::All { steps, held, .. } if may_replan => (Some(steps), held),
             _ => (None, None),
         };
         let replan = if steps.is_some() { Replan::UntilDeadline } else { Replan::Never };
         // Only the verdict shows whether an abort has come first.
-        let order = Order {
+        let write_options = WriteOptions {
             sender: &writer.sender,
             wait: AwaitVerdict::Always,
             replan,
@@ -96,8 +96,10 @@ impl Transaction {
             Committing { transaction: self, first, steps: &steps, writer: &writer, rights, origin };
 
         let writes = &self.database.writes;
-        let written =
-            writes.commit(&mut route, order).await.map_err(|error| writer.restrict(error))?;
+        let written = writes
+            .commit(&mut route, write_options)
+            .await
+            .map_err(|error| writer.restrict(error))?;
         if !matches!(written.verdict, Some(Verdict::Duplicate { .. })) {
             return Ok(written.version);
         }
@@ -107,10 +109,10 @@ impl Transaction {
             .ok_or_else(not_open)
     }
 
-    /// Gives the draft the read set that the level asks for. Returns whether the steps may be
-    /// planned again.
+    /// Gives the draft the read set that the isolation level asks for. Returns whether the steps
+    /// may be planned again after a conflict.
     async fn isolate(&self, progress: &mut Progress, deadline: Instant) -> Result<bool, CallError> {
-        let Some(seen) = lock(&self.queried).reads() else { return Ok(true) };
+        let Some(seen) = lock(&self.query_reads).reads() else { return Ok(true) };
         let isolation = match self.isolation {
             Some(isolation) => isolation,
             None => {
@@ -129,7 +131,7 @@ impl Transaction {
             }
         };
         match isolation {
-            Isolation::ReadCommitted if !lock(&self.queried).has_seen_updates => Ok(true),
+            Isolation::ReadCommitted if !lock(&self.query_reads).has_seen_updates => Ok(true),
             Isolation::ReadCommitted | Isolation::Snapshot => {
                 progress.draft.forget_reads_of_inserts();
                 Ok(false)
@@ -154,9 +156,10 @@ fn check_rights(progress: &Progress, rights: &Rights) -> Result<(), CallError> {
 /// One transaction on its way through the pipeline.
 struct Committing<'a> {
     transaction: &'a Transaction,
-    /// The steps as the client has made them; none after the first plan.
+    /// The result of the steps as the client has run them, for the first plan. Later plans repeat
+    /// `steps`.
     first: Option<Progress>,
-    steps: &'a [KeptStep],
+    steps: &'a [ReplayStep],
     writer: &'a Writer,
     /// The rights of the transaction's user at the commit.
     rights: &'a Rights,
@@ -187,7 +190,7 @@ impl Committing<'_> {
 
     async fn finish(
         &self,
-        Progress { read, mut draft, ahead, .. }: Progress,
+        Progress { read, mut draft, sent_ahead, .. }: Progress,
     ) -> Result<Plan, CallError> {
         let Transaction { id, began, database, .. } = self.transaction;
         let at = read.unwrap_or(*began);
@@ -195,9 +198,10 @@ impl Committing<'_> {
         let mut parts = Parts::new(&database.writes, *id, at, deadline);
         let mut clears = Vec::new();
 
-        let (mut large, reads, _held) = match ahead {
-            Some(ahead) => {
-                (parts, clears) = (parts.after(ahead.facts), ahead.clears);
+        let (mut large, reads, _held) = match sent_ahead {
+            Some(sent_ahead) => {
+                parts = parts.after(sent_ahead.facts);
+                clears = sent_ahead.clears;
                 let (large, held) = draft.take_large();
                 let reads = draft.reads(self.rights, &database.updates.env);
                 (large, reads.hashes_for(database.writes.format.conflicts(at.epoch)), held)
@@ -227,15 +231,17 @@ impl Committing<'_> {
     }
 }
 
-/// The version at which a transaction was committed. If it was not, it never will be.
+/// Returns the version at which a transaction was committed. If it was not committed, this makes
+/// sure that it never will be, and fails.
 async fn settle(
     databases: &Databases,
-    wanted: &Wanted,
+    wanted: &WantedDatabase,
     opened: &Opened,
     sender: &Sender,
     deadline: Instant,
 ) -> Result<Version, CallError> {
-    let (id, began) = (opened.id(&wanted.name), opened.key.began());
+    let id = opened.id(&wanted.name);
+    let began = opened.key.began();
     let writes = &databases.default.writes;
     let (latest, committed) = search(writes, id, &wanted.name, deadline).await?;
     if let Some(version) = committed {
@@ -261,7 +267,7 @@ async fn settle(
     }
 }
 
-/// The latest version, and the one at which a transaction was committed.
+/// Returns the latest version, and the version at which the transaction was committed, if it was.
 async fn search(
     writes: &Writes,
     id: TransactionId,
@@ -277,7 +283,8 @@ async fn search(
     }
 }
 
-/// The error of a search or of an abort says nothing about the commit.
+/// Turns the error of a search or of an abort into `OutcomeUnknown`, since it says nothing about
+/// the commit.
 fn unknown(error: CallError) -> CallError {
     tracing::debug!("the outcome of a transaction is not settled: {error}");
     let message = format!(

@@ -10,7 +10,8 @@ use tokio::time::Instant;
 impl Transactions {
     /// Answers [`ApiTransactions`].
     pub(crate) async fn list(&self, mut call: Handle<ApiTransactions>) -> Result<(), CallError> {
-        let (ApiTransactions { user, cancel }, client) = (&call.request, &call.peer.identity);
+        let ApiTransactions { user, cancel } = &call.request;
+        let client = &call.peer.identity;
         let sees_all = call.grant().is_cluster_admin(client);
         let is_wanted = |record: &OpenRecord| {
             let is_visible = sees_all || record.client == *client.name();
@@ -19,8 +20,10 @@ impl Transactions {
                 && cancel.is_none_or(|id| record.id == id)
         };
 
-        let (now, mut records) = (self.env.now(), Vec::new());
-        // A transaction that has left the table gets no further call, and ends with those that run.
+        let now = self.env.now();
+        let mut records = Vec::new();
+        // A cancelled transaction leaves the table, so it gets no further call. It ends when its
+        // running calls end.
         lock(&self.open).retain(|_, transaction| {
             let record = transaction.record(now);
             let is_listed = is_wanted(&record) && !has_expired(transaction, now);

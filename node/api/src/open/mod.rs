@@ -4,8 +4,9 @@
 //! takes no slot and no lock between its calls. [`step`] plans its changes, [`read`] lets queries
 //! see them, and [`commit`] is its route into the pipeline of all writes.
 //!
-//! Its first read asks the log for the latest version, and its commit is one append. So it takes
-//! two round trips between datacenters for any number of steps, and one if it reads nothing.
+//! A transaction's first read asks the log for the latest version, and its commit is one append. So
+//! it takes two round trips between datacenters for any number of steps, and one if it reads
+//! nothing.
 //!
 //! What it promises:
 //! - all steps read one version, and the commit has a conflict if anything that they have read has
@@ -14,8 +15,8 @@
 //! - the commit is refused unless all steps are within the rights that its user has then;
 //! - a step that writes is applied whole, or ends the transaction;
 //! - a commit that is repeated, on any node, has the outcome of the first one;
-//! - an idle or old transaction ends by itself, each is in a [`list`], and one user cannot take the
-//!   room of all.
+//! - an idle or old transaction ends by itself, all open ones are in a [`list`], and each user has
+//!   a limit.
 //!
 //! What it never does: it does not move a transaction to another node.
 
@@ -32,7 +33,7 @@ use beam_wire::env::Env;
 use beam_wire::message::open::{ApiBegin, IDLE_MAX, LIFE_MAX, Opened, TransactionKey, not_open};
 use beam_wire::settings::Isolation;
 use beam_wire::{CallError, Code, DatabaseName, Name, TransactionId, Version};
-use read::Queried;
+use read::QueryReads;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::atomic::AtomicUsize;
@@ -41,16 +42,18 @@ use std::time::Duration;
 use step::Progress;
 use tokio::time::Instant;
 
-/// The open transactions of one user, such as a token. An application has about one for each of its
-/// threads.
-const OF_USER_MAX: usize = 64;
-/// The open transactions of a client that acts for no user, such as a gateway without tokens.
-const OF_CLIENT_MAX: usize = 256;
-/// The open transactions of a node. Each takes a few KiB beside its changes, which count as the
-/// memory of queries.
-const ALL_MAX: usize = 4096;
+/// The limit on open transactions of one user, such as a token. An application has about one for
+/// each of its threads.
+const PER_USER_MAX: usize = 64;
+/// The limit on open transactions of a client that acts for no user, such as a gateway without
+/// tokens.
+const PER_CLIENT_MAX: usize = 256;
+/// The limit on open transactions of a node. Each takes a few KiB beside its changes, which count
+/// as the memory of queries.
+const PER_NODE_MAX: usize = 4096;
 
-/// An idle transaction is refused at once, and its memory is freed within this time.
+/// The time between two sweeps, which free the memory of expired transactions. Calls for an expired
+/// transaction are refused even before the sweep.
 const SWEEP_EVERY: Duration = Duration::from_secs(5);
 
 /// The open transactions of this node.
@@ -64,24 +67,25 @@ struct Transaction {
     id: TransactionId,
     began: Version,
     opened_at: Instant,
-    /// The client that has begun it.
+    /// The client that has begun the transaction.
     client: Name,
     owner: Owner,
     /// The isolation level of the transaction; none for the level of its database.
     isolation: Option<Isolation>,
-    /// The database at its beginning. A later one with the same name is another.
+    /// The database in which the transaction began. A database that is created later under the same
+    /// name is a different one.
     database: Arc<Database>,
-    /// A step takes this out, and puts it back only if it succeeds. So it is none once the
-    /// transaction has ended.
+    /// The state after the last step. A step takes it out, and puts it back only on success. So it
+    /// is none once the transaction has ended.
     progress: tokio::sync::Mutex<Option<Progress>>,
-    queried: Mutex<Queried>,
-    /// The memory of its changes after its last step.
+    query_reads: Mutex<QueryReads>,
+    /// The memory of the changes after the last step.
     memory_bytes: AtomicUsize,
-    /// The end of its last call.
+    /// When the last call for the transaction ended.
     used: Mutex<Instant>,
 }
 
-/// Whose bound a transaction counts against.
+/// The user or client against whose limit a transaction counts.
 #[derive(Clone, PartialEq, Eq)]
 enum Owner {
     User(Name),
@@ -118,8 +122,8 @@ impl Transactions {
         let mut open = lock(&self.open);
         open.retain(|_, transaction| !has_expired(transaction, now));
         owner.check_room(open.values().filter(|other| other.owner == owner).count())?;
-        if open.len() >= ALL_MAX {
-            let message = format!("{ALL_MAX} transactions are open on this node already");
+        if open.len() >= PER_NODE_MAX {
+            let message = format!("{PER_NODE_MAX} transactions are open on this node already");
             return Err(CallError::later(Code::Overloaded, 500, message));
         }
 
@@ -132,7 +136,7 @@ impl Transactions {
             isolation: options.isolation,
             database,
             progress: Some(Progress::default()).into(),
-            queried: Mutex::default(),
+            query_reads: Mutex::default(),
             memory_bytes: AtomicUsize::default(),
             used: now.into(),
         };
@@ -148,7 +152,7 @@ impl Transactions {
         Ok(InUse { all: self, transaction: found.ok_or_else(not_open)?.clone() })
     }
 
-    /// Runs without end.
+    /// Drops expired transactions every [`SWEEP_EVERY`], and never returns.
     pub async fn sweep_regularly(self: Arc<Self>) {
         loop {
             self.env.sleep(SWEEP_EVERY).await;
@@ -158,18 +162,20 @@ impl Transactions {
     }
 }
 
-/// The table holds one reference, and each running call another.
+/// Whether a transaction is too old, or has been idle for too long. It is idle if no call runs: the
+/// table holds one reference, and each running call another.
 fn has_expired(transaction: &Arc<Transaction>, now: Instant) -> bool {
     let is_idle = Arc::strong_count(transaction) == 1 && now - *lock(&transaction.used) >= IDLE_MAX;
     is_idle || now - transaction.opened_at >= LIFE_MAX
 }
 
 impl Owner {
-    /// The refusal is final, because a client that tried other nodes would only fill those, too.
+    /// Fails if the owner has reached its limit. The refusal is final, because a client that tried
+    /// other nodes would only fill those, too.
     fn check_room(&self, open: usize) -> Result<(), CallError> {
         let (name, max) = match self {
-            Owner::User(name) => (name, OF_USER_MAX),
-            Owner::Client(name) => (name, OF_CLIENT_MAX),
+            Owner::User(name) => (name, PER_USER_MAX),
+            Owner::Client(name) => (name, PER_CLIENT_MAX),
         };
         if open < max {
             return Ok(());

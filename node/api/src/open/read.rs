@@ -15,18 +15,18 @@ use std::sync::Arc;
 
 /// What the queries of a transaction have read.
 #[derive(Default)]
-pub(super) struct Queried {
+pub(super) struct QueryReads {
     reads: Reads,
-    /// The queries that have begun to return their results.
+    /// The number of queries that have begun to return their results.
     begun: u64,
     ended: u64,
-    /// All that those queries may read.
+    /// Everything that the begun queries have the right to read.
     readable: Reads,
     /// A query has run after an update, and may have seen its changes.
     pub has_seen_updates: bool,
 }
 
-impl Queried {
+impl QueryReads {
     /// The read set; none if the client has seen nothing.
     pub fn reads(&self) -> Option<Reads> {
         let mut reads = self.reads.clone();
@@ -40,7 +40,7 @@ impl Queried {
 /// A transaction, as one query sees it.
 pub(crate) struct Reading<'a> {
     transaction: InUse<'a>,
-    /// The stored version.
+    /// The version of the stored facts that the query reads.
     pub at: Version,
     /// The changes of the steps before the query.
     pub changes: Arc<Unwritten>,
@@ -80,7 +80,7 @@ impl Transactions {
     }
 }
 
-/// The engine's advice is for an update.
+/// Replaces the engine's advice in a `TooLarge` error, which is meant for an update.
 fn unreadable(error: QueryError) -> CallError {
     match error {
         QueryError::TooLarge { what, .. } => QueryError::TooLarge {
@@ -93,23 +93,22 @@ fn unreadable(error: QueryError) -> CallError {
 }
 
 impl Reading<'_> {
-    /// The database of the transaction.
     pub fn database(&self) -> &Database {
         &self.transaction.database
     }
 
     /// Call this before the client gets any part of the result.
     pub fn begin(&self, rights: &Rights) {
-        let mut queried = lock(&self.transaction.queried);
-        queried.begun += 1;
-        queried.readable.merge(&Reads::all_within(rights));
-        queried.has_seen_updates |= self.has_updates;
+        let mut query_reads = lock(&self.transaction.query_reads);
+        query_reads.begun += 1;
+        query_reads.readable.merge(&Reads::all_within(rights));
+        query_reads.has_seen_updates |= self.has_updates;
     }
 
     /// Call this before the client learns that the result is complete.
     pub fn end(&self, reads: &Reads) {
-        let mut queried = lock(&self.transaction.queried);
-        queried.reads.merge(reads);
-        queried.ended += 1;
+        let mut query_reads = lock(&self.transaction.query_reads);
+        query_reads.reads.merge(reads);
+        query_reads.ended += 1;
     }
 }

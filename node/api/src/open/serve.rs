@@ -1,7 +1,7 @@
 //! The handlers of the calls about open transactions.
 
 use super::step::Input;
-use crate::database::Wanted;
+use crate::database::WantedDatabase;
 use crate::serve::Served;
 use crate::write::Sender;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, not_open};
@@ -10,7 +10,7 @@ use beam_wire::quic::dispatch::Unopened;
 use beam_wire::{CallError, Position};
 
 /// The node, and the database that the call names.
-type Named<'a> = (&'a Served<'a>, Wanted);
+type Named<'a> = (&'a Served<'a>, WantedDatabase);
 
 pub(crate) async fn begin(served: &Served<'_>, call: Unopened<ApiBegin>) -> Result<(), CallError> {
     let Served { api, deadline, .. } = *served;

@@ -1,8 +1,8 @@
 //! The steps that write: SPARQL updates, and edits.
 //!
 //! The changes wait in a [`Draft`]. Inserts that outgrow it go ahead into the log as parts, which
-//! change nothing without their commit. No overlay has those, so the transaction can then only
-//! insert more.
+//! change nothing without their commit. Later steps cannot see these parts, so the transaction can
+//! then only insert more.
 //!
 //! Small steps are also kept as they came, so that a commit can plan them again after a conflict.
 
@@ -25,42 +25,42 @@ use futures::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Steps that are longer together are not kept.
-const KEPT_BYTES_MAX: usize = 4 << 20;
-/// The memory of a kept step beside its text or its edits.
+/// If the steps of a transaction are larger in all, they are not kept for a replay.
+const REPLAY_BYTES_MAX: usize = 4 << 20;
+/// The memory of a step in the [`ReplayLog`], apart from its text or its edits.
 const STEP_BYTES: usize = 1024;
 
 /// Where the changes of a step come from.
 pub(super) enum Input<'a> {
     Update(String),
-    /// The items of this call.
+    /// The edits that the client streams in this call.
     Edits(&'a mut Handle<ApiStep>),
 }
 
 /// What the steps of a transaction have done so far.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The version of all its reads; none before the first one.
+    /// The version that all steps read; none before the first read.
     pub read: Option<Version>,
     pub draft: Draft,
-    pub ahead: Option<Ahead>,
+    pub sent_ahead: Option<SentAhead>,
     /// The writer for whom the changes are committed; none before the first step that writes.
     pub writer: Option<Writer>,
-    pub kept: ReplayLog,
+    pub replay_log: ReplayLog,
     /// A step was a SPARQL update, which may make other terms when it is planned again.
     pub has_updates: bool,
-    /// What the last update has left out.
+    /// What the last update has left out, for the reply to its step.
     omissions: Omissions,
 }
 
-/// The changes that have left for the log.
+/// The changes that were appended to the log as parts, ahead of the commit.
 #[derive(Default)]
-pub(super) struct Ahead {
+pub(super) struct SentAhead {
     pub facts: Collected,
     pub clears: Vec<GraphPattern>,
 }
 
-/// For whom the changes are committed.
+/// The sender and the options with which the changes are committed.
 #[derive(Clone)]
 pub(super) struct Writer {
     /// The sender has the lowest privilege of all steps.
@@ -72,11 +72,11 @@ pub(super) struct Writer {
 /// The steps that a new plan would repeat.
 pub(super) enum ReplayLog {
     All {
-        steps: Vec<KeptStep>,
+        steps: Vec<ReplayStep>,
         bytes: usize,
         held: Option<Held>,
     },
-    /// No steps are kept, because they were too long.
+    /// No steps are kept, because they were too large.
     Nothing,
 }
 
@@ -87,7 +87,7 @@ impl Default for ReplayLog {
 }
 
 /// An update, or one list of edits.
-pub(super) struct KeptStep {
+pub(super) struct ReplayStep {
     content: Content,
     writer: Writer,
 }
@@ -134,16 +134,17 @@ impl Transaction {
         Ok((StepReply { kept_in: None }, omissions))
     }
 
-    /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those
-    /// that have left for the log.
+    /// Fails as the commit would if the shapes refuse the changes. Once changes were sent ahead to
+    /// the log, only the commit can validate them.
     async fn validate(
         &self,
         progress: &mut Progress,
         writer: &Writer,
         origin: &Origin,
     ) -> Result<(), CallError> {
-        let (writes, deadline) = (&self.database.writes, origin.deadline);
-        if progress.ahead.is_some() || progress.draft.is_empty() {
+        let writes = &self.database.writes;
+        let deadline = origin.deadline;
+        if progress.sent_ahead.is_some() || progress.draft.is_empty() {
             return Ok(());
         }
         let at = match progress.read {
@@ -180,16 +181,16 @@ impl Transaction {
         writer: &Writer,
         origin: &Origin,
     ) -> Result<(), CallError> {
-        let step = KeptStep { content, writer: writer.clone() };
+        let step = ReplayStep { content, writer: writer.clone() };
         self.plan_step(progress, &step, origin).await?;
-        progress.kept.add(step, || self.memory(writer, origin))
+        progress.replay_log.add(step, || self.memory(writer, origin))
     }
 
     /// Plans a step, for the first time or again.
     pub(super) async fn plan_step(
         &self,
         progress: &mut Progress,
-        step: &KeptStep,
+        step: &ReplayStep,
         origin: &Origin,
     ) -> Result<(), CallError> {
         progress.writer = Some(step.writer.clone());
@@ -236,7 +237,8 @@ impl Transaction {
                 self.planner(at, writer, origin).await?;
             exposure.set_evaluating(true);
             let unusable = request.options.notices.then(UnusableValues::default);
-            (limits.resources.web, limits.resources.unusable) = (web.clone(), unusable.clone());
+            limits.resources.web = web.clone();
+            limits.resources.unusable = unusable.clone();
             let source = Lookups { exposure: Some(exposure), ..source };
             let limits = choices.apply(settings, limits);
             let draft = std::mem::take(&mut progress.draft);
@@ -284,7 +286,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// Empties the draft into the log. Its read set stays.
+    /// Appends the changes of the draft to the log as parts. The read set stays in the draft.
     async fn send_ahead(
         &self,
         progress: &mut Progress,
@@ -292,19 +294,19 @@ impl Transaction {
         origin: &Origin,
     ) -> Result<(), CallError> {
         let (mut large, _held) = progress.draft.take_large();
-        progress.kept = ReplayLog::Nothing;
+        progress.replay_log = ReplayLog::Nothing;
 
-        let Ahead { facts, mut clears } = progress.ahead.take().unwrap_or_default();
+        let SentAhead { facts, mut clears } = progress.sent_ahead.take().unwrap_or_default();
         clears.append(&mut large.planned.clears);
         let mut parts =
             Parts::new(&self.database.writes, self.id, at, origin.deadline).after(facts);
         self.database.updates.add_changes(large, at, &mut parts, origin.deadline).await?;
-        progress.ahead = Some(Ahead { facts: parts.pause().await?, clears });
+        progress.sent_ahead = Some(SentAhead { facts: parts.pause().await?, clears });
         Ok(())
     }
 
-    /// The version for a step. The first step that reads makes it the latest one, and those before
-    /// it depend on none.
+    /// Returns the version for a step. The first step that reads fixes it at the latest version.
+    /// Earlier steps depend on no version.
     pub(super) async fn version(
         &self,
         progress: &mut Progress,
@@ -363,9 +365,9 @@ impl Writer {
 }
 
 impl Progress {
-    /// Fails if changes have left for the log, where no step can see them.
+    /// Fails if changes were sent ahead to the log, where no step can see them.
     pub fn check_is_in_memory(&self) -> Result<(), CallError> {
-        if self.ahead.is_none() {
+        if self.sent_ahead.is_none() {
             return Ok(());
         }
         let message = "the transaction has inserted more than its memory holds, so it can only \
@@ -378,7 +380,7 @@ impl Progress {
 impl ReplayLog {
     fn add(
         &mut self,
-        step: KeptStep,
+        step: ReplayStep,
         memory: impl FnOnce() -> Result<Arc<Memory>, CallError>,
     ) -> Result<(), CallError> {
         let ReplayLog::All { steps, bytes, held } = self else { return Ok(()) };
@@ -393,8 +395,8 @@ impl ReplayLog {
             Some(held) => held,
             None => held.insert(memory()?.hold("its steps")),
         };
-        // Without the memory for them, a conflict goes to the client.
-        if *bytes <= KEPT_BYTES_MAX && held.resize(*bytes).is_ok() {
+        // If the steps cannot be kept, the client gets the error of a conflict.
+        if *bytes <= REPLAY_BYTES_MAX && held.resize(*bytes).is_ok() {
             steps.push(step);
         } else {
             *self = ReplayLog::Nothing;
@@ -403,7 +405,7 @@ impl ReplayLog {
     }
 }
 
-/// Joins the pieces of the next list of edits. None after the last list.
+/// Joins the pieces of the next list of edits. Returns none after the last list.
 async fn next_list(
     call: &mut Handle<ApiStep>,
     held: &mut Held,

@@ -8,7 +8,7 @@ mod whole;
 
 pub use registry::Registry;
 
-use crate::database::midway;
+use crate::database::dropped_midway;
 use crate::open::Reading;
 use crate::settings::Settings;
 use crate::source::Sources;
@@ -19,7 +19,7 @@ use beam_engine::{Event, Options, QueryError, Reads, Remote, Rights, Source, Unu
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
-use beam_quarantine::{Work, in_database, request_text};
+use beam_quarantine::{in_database, request_text};
 use beam_shacl::Task;
 use beam_wire::env::Env;
 use beam_wire::message::api::QueryReply;
@@ -41,21 +41,21 @@ const CHUNKS_HELD: usize = 16;
 /// Longer texts may not fit into a request to a view.
 const FORWARDED_BYTES_MAX: usize = 512 << 10;
 
-/// A query as it was asked.
-struct Asked<'a> {
+/// The fields that the requests to evaluate and to explain a query have in common.
+struct QueryInput<'a> {
     body: QueryBody,
     position: Position,
     options: QueryOptions,
     wanted: Wanted,
-    /// The open transaction that it reads instead of its position.
+    /// The open transaction that the query reads instead of its position.
     open: Option<&'a Reading<'a>>,
 }
 
-/// An event, with the version and with the requests and hedges so far.
+/// An event of a query, its version, and the numbers of requests and hedges so far.
 type Progress = (Event, Version, [u32; 2]);
 type Events<'a> = BoxStream<'a, Result<Progress, CallError>>;
 
-/// What queries need.
+/// Runs the queries of one database.
 pub(crate) struct Queries {
     pub env: Env,
     pub versions: Arc<Versions>,
@@ -79,22 +79,26 @@ impl Queries {
         check_bindings(&body, &options)?;
         let wants_reads = options.in_transaction;
         let rights = &if open.is_some() { Rights::of(&options.scope)? } else { Rights::default() };
-        let asked = Asked { body, position, options, wanted: Wanted::Result, open };
+        let input = QueryInput { body, position, options, wanted: Wanted::Result, open };
         let deadline = origin.deadline;
-        let exposure = self.requests.expose(origin, self.text_of(&asked)).await?;
+        let exposure = self.requests.expose(origin, self.text_of(&input)).await?;
         let entry =
-            self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
-        let mut events = self.events(asked, &exposure, deadline);
+            self.registry.enter(&call.peer.hello.name, input.body.label(), exposure.control());
+        let mut events = self.events(input, &exposure, deadline);
         let answering = async {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
                 match event {
                     Event::Head(shape) => {
-                        open.inspect(|open| open.begin(rights));
+                        if let Some(open) = open {
+                            open.begin(rights);
+                        }
                         call.queue(&QueryReply::Head { version, shape })?;
                     }
                     Event::Rows(rows) => call.reply_encoded(&rows).await?,
                     Event::End(summary) => {
-                        open.inspect(|open| open.end(&summary.reads));
+                        if let Some(open) = open {
+                            open.end(&summary.reads);
+                        }
                         if wants_reads {
                             let conflicts = self.format.conflicts(version.epoch);
                             let fine = summary.reads.hashes_for(conflicts);
@@ -127,12 +131,12 @@ impl Queries {
         }
         check_bindings(&body, &options)?;
         let wanted = if analyze { Wanted::Analysis } else { Wanted::Plan };
-        let asked = Asked { body, position, options, wanted, open: None };
+        let input = QueryInput { body, position, options, wanted, open: None };
         let deadline = origin.deadline;
-        let exposure = self.requests.expose(origin, self.text_of(&asked)).await?;
+        let exposure = self.requests.expose(origin, self.text_of(&input)).await?;
         let entry =
-            self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
-        let mut events = self.events(asked, &exposure, deadline);
+            self.registry.enter(&call.peer.hello.name, input.body.label(), exposure.control());
+        let mut events = self.events(input, &exposure, deadline);
         let answering = async {
             while let Some((Event::End(summary), version, _)) = events.try_next().await? {
                 call.reply(&QueryPlan { version, operators: summary.plan }).await?;
@@ -150,23 +154,23 @@ impl Queries {
         Ok(())
     }
 
-    fn text_of(&self, asked: &Asked<'_>) -> QueryText {
-        in_database(request_text(&asked.body, &asked.options), self.sources.database.id)
+    fn text_of(&self, input: &QueryInput<'_>) -> QueryText {
+        in_database(request_text(&input.body, &input.options), self.sources.database.id)
     }
 
     fn events<'a>(
         &'a self,
-        asked: Asked<'a>,
+        input: QueryInput<'a>,
         exposure: &'a Exposure,
         deadline: Instant,
     ) -> Events<'a> {
-        let is_whole = !asked.options.in_transaction
-            && asked.open.is_none()
-            && self.sources.can_forward(asked.body.content().len(), &asked.options.bindings)
+        let is_whole = !input.options.in_transaction
+            && input.open.is_none()
+            && self.sources.can_forward(input.body.content().len(), &input.options.bindings)
             && self.sources.has_whole_views()
-            && !matches!(&asked.body, QueryBody::Sparql(text) if beam_engine::calls_out(text));
-        let is_evaluated = asked.wanted != Wanted::Plan;
-        let mut events = self.evaluate(asked, is_whole, exposure, deadline);
+            && !matches!(&input.body, QueryBody::Sparql(text) if beam_engine::calls_out(text));
+        let is_evaluated = input.wanted != Wanted::Plan;
+        let mut events = self.evaluate(input, is_whole, exposure, deadline);
         Box::pin(try_fn_stream(move |out| async move {
             // A query that a view runs as a whole is not even parsed here.
             let work = (!is_whole).then(|| self.requests.work(exposure));
@@ -178,7 +182,9 @@ impl Queries {
                 match next {
                     Some(Ok(progress)) => {
                         if is_evaluated && matches!(progress.0, Event::End(_)) {
-                            work.iter().for_each(Work::completed);
+                            if let Some(work) = &work {
+                                work.completed();
+                            }
                             self.requests.completed(exposure);
                         }
                         out.emit(progress).await;
@@ -192,14 +198,14 @@ impl Queries {
 
     fn evaluate<'a>(
         &'a self,
-        asked: Asked<'a>,
+        input: QueryInput<'a>,
         is_whole: bool,
         exposure: &'a Exposure,
         deadline: Instant,
     ) -> Events<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             exposure.set_evaluating(true);
-            let Asked { body, position, mut options, wanted, open } = asked;
+            let QueryInput { body, position, mut options, wanted, open } = input;
             if options.solves_update {
                 return Err(CallError::never(
                     Code::Invalid,
@@ -232,7 +238,7 @@ impl Queries {
             exposure.set_evaluating(false);
             if parsed.as_ref().is_some_and(Task::calls_out) {
                 limits.resources.web = Some(
-                    Box::pin(self.sources.outside.enter(
+                    Box::pin(self.sources.web_access.enter(
                         options.federates,
                         options.tenant.as_ref(),
                         deadline,
@@ -272,9 +278,12 @@ impl Queries {
 
             let mut events = match &parsed {
                 Some(task) => {
-                    let (choices, limits, data) = (task.choices, &limits, &data);
+                    let choices = task.choices;
+                    let limits = &limits;
+                    let data = &data;
                     let run = move |settings| -> BoxStream<'_, Result<Event, CallError>> {
-                        let (version, reads) = (Some(at), reads.then(Reads::default));
+                        let version = Some(at);
+                        let reads = reads.then(Reads::default);
                         let limits = choices.apply(settings, limits.clone());
                         let options = Options {
                             wanted,
@@ -286,7 +295,7 @@ impl Queries {
                         task.execute(data, options).err_into().boxed()
                     };
                     if choices.need_settings() {
-                        self.by_setting(at, deadline, run)
+                        self.with_settings(at, deadline, run)
                     } else {
                         run(QuerySettings::default())
                     }
@@ -326,15 +335,15 @@ impl Queries {
                     .timeout_at(deadline, events.try_next())
                     .await
                     .map_err(|_| QueryError::Deadline)?;
-                next = in_time.map_err(midway)?;
+                next = in_time.map_err(dropped_midway)?;
             }
             Ok(())
         }))
     }
 
-    /// The events of a query that depends on the settings. The first one waits until those are
-    /// known.
-    fn by_setting<'a>(
+    /// Runs a query that depends on the settings. Its first event is held back until the settings
+    /// of the version are known.
+    fn with_settings<'a>(
         &'a self,
         at: Version,
         deadline: Instant,
@@ -348,7 +357,8 @@ impl Queries {
     }
 }
 
-/// This comes first, because a query that a view runs as a whole is not parsed here.
+/// Refuses bindings that the query does not use, if the caller asks for that. The check comes
+/// first, because a query that a view runs as a whole is not parsed on this node.
 fn check_bindings(body: &QueryBody, options: &QueryOptions) -> Result<(), CallError> {
     match body {
         QueryBody::Sparql(text) if options.checks_bindings => {

@@ -21,10 +21,11 @@ const TEXT_MAX: usize = 2000;
 
 pub struct Registry {
     env: Env,
-    /// The quarantine, which the registry notifies of each erasure.
+    /// Knows the time of the last erasure.
     quarantine: Arc<Quarantine>,
     running: Sharded<BTreeMap<u64, Running>>,
-    /// Most queries only read it, to find that they were too quick.
+    /// The slowest queries that have ended. Most queries only take the read lock, and find that
+    /// they were too quick.
     ended: ShardedLock<Ended>,
 }
 
@@ -32,7 +33,7 @@ pub struct Registry {
 struct Ended {
     /// Slowest first, each with the time at which it is forgotten.
     slowest: Vec<(Instant, QueryRecord)>,
-    /// The time of the last erasure that it knows. All its queries began after that.
+    /// The time of the last erasure when the list was written. All listed queries began after that.
     erased_at: Duration,
 }
 
@@ -51,19 +52,19 @@ impl Ended {
 struct Running {
     record: QueryRecord,
     since: Instant,
-    /// Dropping it cancels the query.
+    /// Dropping this sender cancels the query.
     alive: Option<oneshot::Sender<()>>,
-    /// Ends a step that is too long to notice that.
+    /// Stops a long step of the query, which would not notice that `alive` was dropped.
     control: Control,
 }
 
-/// A query until it ends.
+/// Lists a query as running until this is dropped.
 pub struct Entry<'a> {
     registry: &'a Registry,
     id: u64,
     cancelled: oneshot::Receiver<()>,
     outcome: &'static str,
-    /// The time of the last erasure before it began.
+    /// The time of the last erasure before the query began.
     erased_at: Duration,
 }
 
@@ -78,7 +79,8 @@ impl Registry {
     }
 
     pub fn enter(&self, client: &Name, sparql: &str, control: &Control) -> Entry<'_> {
-        let (id, (alive, cancelled)) = (self.env.random_u64(), oneshot::channel());
+        let id = self.env.random_u64();
+        let (alive, cancelled) = oneshot::channel();
         let sparql = if sparql.len() <= TEXT_MAX {
             sparql.into()
         } else {
@@ -175,7 +177,8 @@ impl Entry<'_> {
 
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
-        let (registry, now) = (self.registry, self.registry.env.now());
+        let registry = self.registry;
+        let now = self.registry.env.now();
         let Some(Running { record, since, .. }) = registry.running.of(self.id).remove(&self.id)
         else {
             return;

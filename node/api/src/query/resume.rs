@@ -12,10 +12,10 @@ use foldhash::HashMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
-/// The chunks that are kept.
+/// Returned chunks are kept for a restart up to this total size.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
-/// Some chunks: how many, and their hash.
+/// The number of some chunks, and their running hash.
 #[derive(Clone, Copy, Default, PartialEq)]
 struct Digest(u64, u64);
 
@@ -25,7 +25,7 @@ impl Digest {
     }
 }
 
-/// What was returned of a result.
+/// The part of a result that the client has received.
 pub struct Returned {
     digest: Digest,
     bytes: usize,
@@ -37,8 +37,9 @@ pub struct Returned {
 enum Skipping {
     /// The digest of the chunks that were skipped so far.
     Chunks(Digest),
-    /// New rows wait until all old ones have come: with a LIMIT or a SAMPLE, the replica's result
-    /// may be another one.
+    /// `missing` counts the returned rows that the replica has yet to send, by their hashes. New
+    /// rows wait until none is missing, because with a LIMIT or a SAMPLE the replica may have a
+    /// different result.
     Rows { missing: HashMap<u128, u64>, waiting: Vec<Bytes>, held: Held },
 }
 
@@ -48,13 +49,15 @@ impl Returned {
         Returned { digest: Digest::default(), bytes: 0, kept, memory, skipping: None }
     }
 
-    /// The chunks that follow begin the result again.
+    /// Notes that the query starts again on a replica, so the next chunks repeat the result from
+    /// its beginning.
     pub fn restart(&mut self) -> Result<(), CallError> {
         let Some((chunks, _)) = &self.kept else {
             self.skipping = Some(Skipping::Chunks(Digest::default()));
             return Ok(());
         };
-        let (mut missing, held) = (HashMap::default(), self.memory.hold("the rows of a replica"));
+        let mut missing = HashMap::default();
+        let held = self.memory.hold("the rows of a replica");
         for chunk in chunks {
             retain(chunk, |row| {
                 *missing.entry(row).or_default() += 1;
@@ -66,7 +69,7 @@ impl Returned {
         Ok(())
     }
 
-    /// Takes a chunk of a view, and gives the chunks to return.
+    /// Takes the next chunk from the view, and returns the chunks that are new to the client.
     pub fn pass(&mut self, chunk: Bytes) -> Result<Vec<Bytes>, CallError> {
         let new = match &mut self.skipping {
             None => vec![chunk],
@@ -100,18 +103,21 @@ impl Returned {
             self.bytes += chunk.len();
             let fits = self.bytes <= KEPT_BYTES_MAX && self.memory.can_spare(chunk.len());
             self.kept.take_if(|(_, held)| !fits || held.resize(self.bytes).is_err());
-            self.kept.iter_mut().for_each(|(chunks, _)| chunks.push(chunk.clone()));
+            if let Some((chunks, _)) = &mut self.kept {
+                chunks.push(chunk.clone());
+            }
         }
         Ok(new)
     }
 
-    /// The view has no more chunks.
+    /// Call this after the view's last chunk. Fails if the replica has not repeated all returned
+    /// rows.
     pub fn end(&self) -> Result<(), CallError> {
         if self.skipping.is_none() { Ok(()) } else { Err(other_rows()) }
     }
 }
 
-/// Filters the rows of a chunk by their hashes. None if no row is left.
+/// Filters the rows of a chunk by their hashes. Returns none if no row is left.
 fn retain(chunk: &[u8], mut is_kept: impl FnMut(u128) -> bool) -> Result<Option<Bytes>, CallError> {
     fn left<T: serde::Serialize>(
         rows: &mut Vec<T>,

@@ -27,7 +27,7 @@ use tokio::time::Instant;
 /// A view that sends nothing of a page for this long is given up. It sends heartbeats while it
 /// computes.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How often a query starts again without getting further.
+/// The most consecutive restarts of a query that return no new row.
 const RESTARTS_MAX: u32 = 3;
 
 pub(super) fn runs_whole_queries(view: &View) -> bool {
@@ -38,13 +38,14 @@ pub(super) fn runs_whole_queries(view: &View) -> bool {
 }
 
 impl Sources {
-    /// Whether there is one partition. While that changes, queries run in fragments.
+    /// Whether every view holds all data. During a repartition this is false, and queries run in
+    /// fragments.
     pub(crate) fn has_whole_views(&self) -> bool {
         let table = self.fanout.views().table();
         !table.is_empty() && table.iter().all(runs_whole_queries)
     }
 
-    /// Whether all views take a request with so long a text, and with these bindings.
+    /// Whether a query with a text of this size and these bindings fits into a request to a view.
     pub(crate) fn can_forward(&self, text_bytes: usize, bindings: &[(String, Term)]) -> bool {
         text_bytes + codec::encode(&bindings).len() <= FORWARDED_BYTES_MAX
     }
@@ -62,8 +63,10 @@ impl Sources {
                 Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
             query.options.split = self.may_split(&query).then_some(Split::Allowed);
             let mut whole = Whole { query, exposure, dealt_to: None };
-            let (mut returned, mut has_head, mut restarts, mut facts_of_ranges) =
-                (Returned::new(memory), false, 0, 0);
+            let mut returned = Returned::new(memory);
+            let mut has_head = false;
+            let mut restarts = 0;
+            let mut facts_of_ranges = 0;
             'runs: loop {
                 let mut chunks = self.chunks(env, &whole, deadline, tally).await?;
                 let mut notice = None;
@@ -109,9 +112,9 @@ impl Sources {
                         }
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
-                            plan.iter_mut()
-                                .take(1)
-                                .for_each(|root| root.traffic = tally.take_traffic());
+                            if let Some(root) = plan.first_mut() {
+                                root.traffic = tally.take_traffic();
+                            }
                             out.emit(Event::End(Summary {
                                 facts: facts + facts_of_ranges,
                                 plan,
@@ -160,7 +163,7 @@ pub(super) struct Chunks<'a> {
     env: &'a Env,
     fanout: &'a Fanout,
     view: Option<View>,
-    /// The place of that view, which has the query between pages, too.
+    /// Counts the view as running the query, which it also does between two pages.
     pass: Option<Pass<'a>>,
     page: std::vec::IntoIter<ResultChunk>,
     deadline: Instant,
@@ -168,9 +171,11 @@ pub(super) struct Chunks<'a> {
 }
 
 impl Chunks<'_> {
-    /// The result has broken off, perhaps because its view was lost.
+    /// Notes that the result has broken off, perhaps because its view was lost.
     pub fn note_failure(&mut self, error: &CallError) {
-        self.pass.take().into_iter().for_each(|pass| pass.failed(error));
+        if let Some(pass) = self.pass.take() {
+            pass.failed(error);
+        }
     }
 
     pub async fn next(&mut self) -> Result<ResultChunk, CallError> {
@@ -180,7 +185,8 @@ impl Chunks<'_> {
         let silent = |_| CallError { code: Code::Disconnected, ..lost() };
         let chunk = self.page.next().ok_or_else(lost)?;
         if let ResultChunk::More { cursor } = chunk {
-            let (view, mut page) = (self.view.as_ref().ok_or_else(lost)?, Vec::new());
+            let view = self.view.as_ref().ok_or_else(lost)?;
+            let mut page = Vec::new();
             let mut replies = self.fanout.views().call(
                 view,
                 Asking::Page,
@@ -217,7 +223,7 @@ impl Drop for Chunks<'_> {
     }
 }
 
-/// A question for a view that holds everything.
+/// The request to run a whole query, for a view that holds all data.
 pub(super) struct Whole<'a> {
     pub query: ViewEvaluate,
     pub exposure: &'a Exposure,

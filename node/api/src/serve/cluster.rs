@@ -68,7 +68,7 @@ pub(super) async fn transactions(
 }
 
 pub(super) async fn retry(served: &Served<'_>, call: &mut Handle<ApiRetry>) -> Reply<ApiRetry> {
-    // Only a check of other nodes costs anything.
+    // Only a retry that names other nodes has to ask them, so only that counts as an inquiry.
     let _admitted =
         (!call.request.nodes.is_empty()).then(|| served.api.inquiries.enter()).transpose()?;
     served.api.requests.retry(call.trace.trace, &call.request.nodes).await

@@ -2,7 +2,7 @@
 
 use super::Served;
 use super::stages::InDatabase;
-use crate::database::Wanted;
+use crate::database::WantedDatabase;
 use crate::settings::adding_prefixes;
 use crate::write::Sender;
 use beam_wire::message::api::{ApiCommitted, ApiGraph};
@@ -34,7 +34,8 @@ pub(super) async fn evaluate(
             .await?;
     let is_replaced = reading.database().sources.database.id != database.sources.database.id;
     match reading.database().queries.query(call, origin, Some(&reading)).await {
-        // The caller would look for the database that has the name now, and find this one again.
+        // After `NoDatabase`, the caller would resolve the name again, find the new database, and
+        // fail in the same way.
         Err(error) if error.code == Code::NoDatabase && is_replaced => Err(CallError::never(
             Code::NoTransaction,
             "the database of the transaction was dropped. Begin a new transaction",
@@ -61,7 +62,8 @@ pub(super) async fn version(
     (served, database): InDatabase<'_>,
     call: &mut Handle<VersionRequest>,
 ) -> Reply<VersionRequest> {
-    let (versions, deadline) = (&database.queries.versions, served.deadline);
+    let versions = &database.queries.versions;
+    let deadline = served.deadline;
     versions.recent(deadline).await?;
     let VersionRequest { position, options } = &call.request;
     let version = match options.trusts_clocks || options.bounded.is_some() {
@@ -115,7 +117,7 @@ pub(super) async fn add_prefixes(
 }
 
 pub(super) async fn committed(
-    (served, wanted): (&Served<'_>, Wanted),
+    (served, wanted): (&Served<'_>, WantedDatabase),
     mut call: Handle<ApiCommitted>,
 ) -> Result<(), CallError> {
     let writes = &served.api.databases.default.writes;

@@ -1,7 +1,7 @@
 //! Finds the database of a call, before its handler runs.
 
 use super::Served;
-use crate::database::{ATTEMPTS_MAX, Database, Wanted};
+use crate::database::{ATTEMPTS_MAX, Database, WantedDatabase};
 use beam_wire::message::Call;
 use beam_wire::message::api::ApiGraph;
 use beam_wire::message::history::ApiPast;
@@ -68,7 +68,8 @@ pub(super) async fn in_database<C: DatabaseCall>(
     attempt(served, call, handler).await.map(drop)
 }
 
-/// As [`in_database`], for a handler that returns the one reply.
+/// Runs a handler that returns a single reply, and sends that reply. After `NoDatabase`, the
+/// handler runs again, under the rules of [`in_database`].
 pub(super) async fn replies_in_database<C: DatabaseCall<Reply: Sync>>(
     served: &Served<'_>,
     call: Unopened<C>,
@@ -83,8 +84,9 @@ async fn attempt<C: DatabaseCall, T>(
     call: Unopened<C>,
     handler: impl for<'a> Fn(InDatabase<'a>, &'a mut Handle<C>) -> Answer<'a, T>,
 ) -> Result<(T, Handle<C>), CallError> {
-    let (databases, deadline) = (&served.api.databases, served.deadline);
-    let (wanted, mut call) = Wanted::of(call.call, C::position)?;
+    let databases = &served.api.databases;
+    let deadline = served.deadline;
+    let (wanted, mut call) = WantedDatabase::of(call.call, C::position)?;
     let mut database = databases.find(&wanted, deadline).await?;
     for _ in 0..ATTEMPTS_MAX {
         match handler((served, &database), &mut call).await {
@@ -112,9 +114,9 @@ pub(super) async fn confirmed<C: DatabaseCall>(
 pub(super) async fn by_name<'a, C: Call>(
     served: &'a Served<'a>,
     call: Unopened<C>,
-    handler: impl FnOnce((&'a Served<'a>, Wanted), Handle<C>) -> Answer<'a>,
+    handler: impl FnOnce((&'a Served<'a>, WantedDatabase), Handle<C>) -> Answer<'a>,
 ) -> Result<(), CallError> {
-    let (wanted, call) = Wanted::of(call.call, |_| Position::Latest)?;
+    let (wanted, call) = WantedDatabase::of(call.call, |_| Position::Latest)?;
     handler((served, wanted), call).await
 }
 

@@ -1,7 +1,7 @@
 //! What an api node does about the [settings](beam_wire::settings) of the database.
 //!
-//! [`read`] reads those that change answers, and [`prefixes`] is the one change of them that every
-//! writer may make.
+//! [`read`] reads the settings that change answers. [`prefixes`] adds prefixes, which is the only
+//! change of the settings that every writer may make.
 
 mod prefixes;
 mod read;
@@ -13,7 +13,7 @@ use crate::source::Sources;
 use beam_wire::env::Env;
 use std::sync::Arc;
 
-/// What reading the settings needs.
+/// Reads and caches the query settings of one database.
 pub(crate) struct Settings {
     pub env: Env,
     pub sources: Arc<Sources>,

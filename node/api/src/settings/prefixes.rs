@@ -16,8 +16,8 @@ fn redefines_standard(name: &str, namespace: &str) -> bool {
     STANDARD.contains(&name) && !COMMON.contains(&(name, namespace))
 }
 
-/// The update that does it. Its conditions make it a transaction, so of two loads at once only one
-/// defines a name.
+/// Makes the update that adds the valid prefixes of a request. Its conditions make it a
+/// transaction, so of two concurrent loads only one defines a name.
 pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiModify {
     let is_valid = |(name, namespace): &&(String, String)| {
         check_prefix(name, namespace).is_ok()

@@ -1,8 +1,8 @@
 //! Reads the settings at the version of a query, without making the query wait.
 //!
-//! They are looked up once for each version. Meanwhile the query runs with the values that were
-//! read last, and nothing of its result is used until the look-up has confirmed those. Only after a
-//! change of the settings does a query start again.
+//! The settings are looked up once for each version. Meanwhile the query runs with the values that
+//! were read last, and nothing of its result is used until the look-up has confirmed those. Only
+//! after a change of the settings does a query start again.
 
 use super::Settings;
 use beam_engine::Source;
@@ -17,13 +17,13 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-/// More than the versions that concurrent queries read.
+/// The number of versions whose settings are cached: more than concurrent queries read.
 const VERSIONS_MAX: usize = 64;
-/// A database that is replaced by another one has the same versions again, so no value is kept for
-/// long.
+/// How long cached settings are used. A log that replaces this one has the same versions again, so
+/// no value is kept for long.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
-/// The setting at the versions that were read lately.
+/// The settings of the versions that were read lately.
 #[derive(Default)]
 pub(crate) struct Readings {
     /// Oldest first.
@@ -38,7 +38,7 @@ struct Reading {
 }
 
 impl Readings {
-    /// The value at a version, which all queries of that version share.
+    /// The cell for the settings of a version, which all queries of that version share.
     fn at(&self, at: Version, now: Instant) -> Arc<OnceCell<QuerySettings>> {
         let mut recent = self.recent.lock().expect("no holder panics");
         if let Some(reading) =
@@ -56,8 +56,8 @@ impl Readings {
 }
 
 impl Settings {
-    /// The result of `run` for the settings at a version. `run` may also be called for others, so
-    /// it must change nothing.
+    /// Returns the result of `run` for the settings at a version. `run` may first be called with
+    /// guessed settings, so it must have no side effects.
     pub(crate) async fn run_with<'a, T>(
         &self,
         at: Version,

@@ -9,17 +9,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A user's parts may take so many times the room that is left, which is three quarters of both. A
-/// database's may take seven eighths.
+/// The parts of one user may take three times the free room, which is three quarters of the sum of
+/// both. The parts of one database may take seven times the free room, or seven eighths.
 const USER_FACTOR: u64 = 3;
 const DATABASE_FACTOR: u64 = 7;
-/// A view has reported a part within this time, unless its transaction has ended.
+/// Views report a part within this time. A transaction that is still not reported after it has
+/// ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Names a transaction in all databases.
 pub(crate) type Key = (DatabaseId, TransactionId);
 
-/// The users of transactions with parts, and when each has sent its last one through this node.
+/// The user of each transaction with parts, and when the last part came through this node.
 #[derive(Default)]
 pub(super) struct Accounts(BTreeMap<Key, (Name, Instant)>);
 
@@ -35,8 +36,8 @@ impl Accounts {
         self.0.retain(|key, (_, last)| now < *last + REPORTED_WITHIN || is_reported(key));
     }
 
-    /// Refuses a further part of a transaction if its user or its database holds its share. Inserts
-    /// may still take `room_bytes`.
+    /// Refuses a further part of a transaction if the parts of its user or of its database exceed
+    /// their limit. `room_bytes` is the room that the views have left for inserts.
     pub fn check(
         &self,
         key: Key,

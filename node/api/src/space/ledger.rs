@@ -9,12 +9,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 #[derive(Default)]
 pub(super) struct Ledger(Mutex<(u64, Position)>);
 
-/// The appends that have ended.
+/// How far the appends of admitted inserts have come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
     /// The bytes of the appends that have ended.
     pub appended_bytes: u64,
-    /// A view that has applied this entry has them all.
+    /// The entry of the last append that has ended. A view that has applied it has all of
+    /// `appended_bytes`.
     pub newest: LogIndex,
 }
 
@@ -45,7 +46,7 @@ impl Ledger {
 }
 
 impl Admitted {
-    /// The insert is in the log.
+    /// Notes the index at which the log has acknowledged the insert, and ends its append.
     pub fn appended_at(mut self, index: LogIndex) {
         self.index = index;
     }
@@ -55,7 +56,8 @@ impl Drop for Admitted {
     fn drop(&mut self) {
         let position = &mut self.ledger.sums().1;
         position.appended_bytes += self.bytes;
-        // Not the highest index so far: a recovery may have taken that back.
+        // This is the last index and not the highest, because a recovery may have taken the highest
+        // back.
         if self.index > LogIndex(0) {
             position.newest = self.index;
         }

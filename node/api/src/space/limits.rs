@@ -10,14 +10,14 @@ use beam_wire::{Name, Space};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// An insert takes at most about so many times its bytes in a view: a short fact has 13 bytes in a
-/// command and 25 in segments.
+/// An insert takes at most about this many times its bytes in a view: a short fact has 13 bytes in
+/// a command and 25 in segments.
 const VIEW_GROWTH: u64 = 2;
 
 /// What a node has reported.
 pub(super) struct Report {
     pub reply: NodeSpaceReply,
-    /// The bytes of the ledger that its log has, and those that its views have applied.
+    /// The bytes of the ledger that the node's log has, and those that its views have applied.
     in_log_bytes: u64,
     in_views_bytes: u64,
 }
@@ -39,9 +39,9 @@ impl Report {
 /// The voters whose disks decide whether the log takes further entries.
 #[derive(Default)]
 pub(super) struct LogQuorum {
-    /// The voters that count, or would if they had room.
+    /// The voters that count towards the quorum, or would count if they had room.
     pub voters: Vec<Name>,
-    /// So many of them must store an entry.
+    /// The number of voters that must store an entry.
     pub size: usize,
 }
 
@@ -53,11 +53,11 @@ impl LogQuorum {
     }
 }
 
-/// The limits of the views and of the log. Without a report, there is none.
+/// The limits of the views and of the log. A limit is missing while no node has reported for it.
 #[derive(Default)]
 pub(super) struct Limits(Vec<Limit>);
 
-/// The disk that has the most room among some, which all need an entry.
+/// The disk that decides whether an insert fits, either into the views or into the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Limit {
     disk: Disk,
@@ -77,7 +77,8 @@ enum Disk {
 #[derive(Debug)]
 pub(super) struct Shortage {
     limit: Limit,
-    /// Otherwise it may fit once the inserts before it are applied.
+    /// Whether the insert alone exceeds the room. Otherwise it may fit once the earlier inserts are
+    /// applied.
     pub is_certain: bool,
 }
 
@@ -87,7 +88,7 @@ impl Limit {
         self.room.for_inserts() / if self.disk == Disk::Views { VIEW_GROWTH } else { 1 }
     }
 
-    /// The sum of the ledger at which the room is used up.
+    /// The total of admitted bytes at which the room is used up.
     fn end_bytes(&self) -> u64 {
         self.counted_bytes.saturating_add(self.room_bytes())
     }
@@ -106,7 +107,8 @@ impl Limits {
             .map_or(u64::MAX, |limit| limit.room.for_inserts())
     }
 
-    /// Returns the shortage of room, or none if so many bytes fit after all that were admitted.
+    /// Returns the shortage of room, or none if `bytes` fit after the `admitted_bytes` of earlier
+    /// inserts.
     pub fn shortage(&self, admitted_bytes: u64, bytes: u64) -> Option<Shortage> {
         let exceeded = self.0.iter().filter(|limit| admitted_bytes + bytes > limit.end_bytes());
         let limit = exceeded.min_by_key(|limit| limit.room_bytes())?.clone();
@@ -114,7 +116,8 @@ impl Limits {
     }
 }
 
-/// The best replica of the range whose best replica is the worst.
+/// The limit of the views. An insert must fit on one replica of each range. So this takes the
+/// replica with the most room in each range, and then the range in which that room is smallest.
 fn of_views(reports: &BTreeMap<Name, Report>) -> Option<Limit> {
     let limit_of = |node: &Name| {
         let report = &reports[node];
@@ -140,8 +143,8 @@ fn of_views(reports: &BTreeMap<Name, Report>) -> Option<Limit> {
     best.min_by_key(Limit::end_bytes)
 }
 
-/// The first disk without which the others are no quorum. A voter that counts and does not know its
-/// room is taken to have enough.
+/// The limit of the log: the disk whose filling would leave too few voters with room for a quorum.
+/// A voter that has not reported its room is taken to have enough.
 fn of_log(reports: &BTreeMap<Name, Report>, quorum: &LogQuorum) -> Option<Limit> {
     let limit_of = |node: &Name| {
         let report = reports.get(node)?;

@@ -9,7 +9,7 @@
 //! The same reports give the size of a database for its [`quota`], and the [`uncommitted`]
 //! transactions whose parts take room in the [`accounts`] of their owners.
 //!
-//! All of it is approximate. No verdict depends on it.
+//! All these numbers are approximate, and no verdict depends on them.
 
 mod accounts;
 mod ledger;
@@ -37,11 +37,11 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// How often the nodes are asked while this one admits inserts, and while it does not.
-const ASK_EVERY: Duration = Duration::from_secs(1);
-const IDLE_ASK_EVERY: Duration = Duration::from_secs(5);
+/// How often the nodes are polled while this node admits inserts, and while it admits none.
+const POLL_EVERY: Duration = Duration::from_secs(1);
+const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 /// The shortest pause between two rounds, when inserts wait for a newer report.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
+const POLL_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long an insert that may not fit waits until the views have applied those before it.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -55,13 +55,13 @@ pub(crate) struct Space {
     datacenter: Name,
     ledger: Arc<Ledger>,
     known: Watched<SpaceState>,
-    /// An insert waits for a newer report.
-    wanted: Notify,
+    /// Wakes the polling task when an insert waits for a newer report.
+    poll_sooner: Notify,
 }
 
 #[derive(Default)]
 struct SpaceState {
-    /// When the nodes were asked.
+    /// When the last poll of the nodes began.
     asked: Option<Instant>,
     reports: BTreeMap<Name, Report>,
     limits: Limits,
@@ -69,7 +69,7 @@ struct SpaceState {
 }
 
 impl SpaceState {
-    /// What the view reports that has applied the most.
+    /// The uncommitted transactions, according to the view that has applied the most entries.
     fn uncommitted(&self) -> &[Uncommitted] {
         let views = self.reports.values().flat_map(|report| &report.reply.instances);
         views.max_by_key(|view| view.applied).map_or(&[], |view| &view.uncommitted)
@@ -89,12 +89,20 @@ impl Space {
         log: RemoteLog,
         datacenter: Name,
     ) -> Space {
-        let (ledger, known, wanted) = Default::default();
-        Space { env: env.clone(), peers, directory, log, datacenter, ledger, known, wanted }
+        Space {
+            env: env.clone(),
+            peers,
+            directory,
+            log,
+            datacenter,
+            ledger: Arc::default(),
+            known: Default::default(),
+            poll_sooner: Notify::new(),
+        }
     }
 
-    /// Admits an entry that inserts so many bytes of facts, before compression. They count until
-    /// the views have applied the entry.
+    /// Admits an entry that inserts `bytes` of facts, before compression. These bytes count against
+    /// the room until the views have applied the entry.
     pub async fn admit(&self, bytes: u64, deadline: Instant) -> Result<Admitted, CallError> {
         if is_planted(Bug::InsertsFillViews) {
             return Ok(self.ledger.admit(bytes));
@@ -104,7 +112,7 @@ impl Space {
         loop {
             let version = self.known.version();
             let (shortage, is_fresh) = self.known.read(|known| {
-                let is_fresh = known.asked.is_some_and(|asked| asked + ASK_EVERY >= began);
+                let is_fresh = known.asked.is_some_and(|asked| asked + POLL_EVERY >= began);
                 (known.limits.shortage(self.ledger.admitted_bytes(), bytes), is_fresh)
             });
             let Some(shortage) = shortage else {
@@ -114,18 +122,18 @@ impl Space {
                 reached(Branch::InsertsRefused);
                 return Err(no_room(shortage));
             }
-            self.wanted.notify_one();
+            self.poll_sooner.notify_one();
             let _timed_out = self.env.timeout_at(until, self.known.changed_since(version)).await;
         }
     }
 
-    /// Notes whose parts a transaction has.
+    /// Notes the user to whom the parts of a transaction are charged.
     pub fn charge_parts(&self, key: Key, user: &Name) {
         self.known.update_silently(|known| known.accounts.charge(key, user, self.env.now()));
     }
 
-    /// Refuses a part that inserts facts if the owners of its transaction hold their share of the
-    /// room.
+    /// Refuses a part that inserts facts if the uncommitted parts of its user or of its database
+    /// have reached their limit.
     pub fn check_accounts(&self, key: Key) -> Result<(), CallError> {
         self.known.read(|known| {
             known.accounts.check(key, known.uncommitted(), known.limits.room_in_views())
@@ -142,11 +150,12 @@ impl Space {
         self.known.wait_for(|known| known.is_log_short().then_some(())).await;
     }
 
-    /// Runs without end.
-    pub async fn ask_regularly(self: Arc<Self>) {
+    /// Polls the log nodes and the views for their room, and never returns.
+    pub async fn poll_regularly(self: Arc<Self>) {
         let mut quorum = LogQuorum::default();
         loop {
-            let (asked, before) = (self.env.now(), self.ledger.position());
+            let asked = self.env.now();
+            let before = self.ledger.position();
             let asking = self.ask(self.nodes([Role::Log, Role::View]), None);
             let (replies, log) = join(asking, LogSurvey::glance(&self.env, &self.log)).await;
             // During an election, the voters of the last leader stay in force.
@@ -173,10 +182,10 @@ impl Space {
                 };
             });
 
-            self.env.sleep(ASK_AGAIN_AFTER).await;
-            while self.env.timeout(ASK_EVERY, self.wanted.notified()).await.is_err() {
+            self.env.sleep(POLL_AGAIN_AFTER).await;
+            while self.env.timeout(POLL_EVERY, self.poll_sooner.notified()).await.is_err() {
                 if self.ledger.admitted_bytes() > before.appended_bytes
-                    || self.env.now() >= asked + IDLE_ASK_EVERY
+                    || self.env.now() >= asked + IDLE_POLL_EVERY
                 {
                     break;
                 }
@@ -191,7 +200,8 @@ impl Space {
             .collect()
     }
 
-    /// The replies of the nodes that respond.
+    /// Asks some nodes for their room, and for the size of `database` if one is given. Returns the
+    /// replies that come in time.
     async fn ask(
         &self,
         nodes: Vec<NodeAddress>,

@@ -17,16 +17,17 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After this time, the next insert has the setting and the size read again in the background.
+/// Once the cached usage is this old, the next insert has the setting and the size read again in
+/// the background.
 const FRESH_FOR: Duration = Duration::from_secs(2);
-/// After this time, a large insert waits for that.
+/// Once the cached usage is this old, a large insert waits until it is read again.
 const USABLE_FOR: Duration = Duration::from_secs(10);
 const READ_WITHIN: Duration = Duration::from_secs(2);
 /// The pause before the size is read again, while inserts that may reach the quota are on their
 /// way.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// See the top of this file.
+/// Admits the inserts of one database while it is below its quota.
 pub(crate) struct Quota {
     space: Arc<Space>,
     sources: Arc<Sources>,
@@ -39,7 +40,7 @@ pub(crate) struct Quota {
 #[derive(Clone, Copy)]
 struct CachedUsage {
     read: Instant,
-    /// The settings have changed since.
+    /// The settings have changed since the usage was read.
     is_outdated: bool,
     /// The usage; none without a quota, and if it could not be read.
     usage: Option<Usage>,
@@ -49,17 +50,24 @@ struct CachedUsage {
 struct Usage {
     quota_bytes: u64,
     used_bytes: u64,
-    /// The bytes of the ledger that are included.
+    /// The bytes of the ledger that `used_bytes` already includes.
     counted_bytes: u64,
 }
 
 impl Quota {
     pub fn new(space: Arc<Space>, sources: Arc<Sources>, versions: Arc<Versions>) -> Arc<Quota> {
-        let (ledger, known, reading) = Default::default();
-        Arc::new(Quota { space, sources, versions, ledger, known, reading })
+        Arc::new(Quota {
+            space,
+            sources,
+            versions,
+            ledger: Arc::default(),
+            known: Mutex::default(),
+            reading: Arc::default(),
+        })
     }
 
-    /// Admits an entry that inserts so many bytes of facts.
+    /// Admits an entry that inserts `bytes` of facts, or fails if the database has reached its
+    /// quota.
     pub async fn admit(
         self: &Arc<Self>,
         bytes: u64,
@@ -80,8 +88,8 @@ impl Quota {
             let Some(CachedUsage { read, usage: Some(usage), .. }) = known else {
                 return Ok(self.ledger.admit(bytes));
             };
-            let on_their_way = self.ledger.admitted_bytes() - usage.counted_bytes;
-            if usage.used_bytes + on_their_way < usage.quota_bytes {
+            let in_flight_bytes = self.ledger.admitted_bytes() - usage.counted_bytes;
+            if usage.used_bytes + in_flight_bytes < usage.quota_bytes {
                 return Ok(self.ledger.admit(bytes));
             }
             if usage.used_bytes >= usage.quota_bytes && read >= began
@@ -96,9 +104,11 @@ impl Quota {
         }
     }
 
-    /// The settings of the database have changed.
+    /// Marks the cached usage as outdated, because a write may have changed the quota.
     pub fn note_new_settings(&self) {
-        self.known().iter_mut().for_each(|known| known.is_outdated = true);
+        if let Some(known) = self.known().as_mut() {
+            known.is_outdated = true;
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Option<CachedUsage>> {
@@ -117,25 +127,26 @@ impl Quota {
     }
 
     fn read_in_background(self: &Arc<Self>) {
-        let Ok(turn) = self.reading.clone().try_lock_owned() else { return };
+        let Ok(guard) = self.reading.clone().try_lock_owned() else { return };
         let quota = self.clone();
         let reading = async move {
-            let _turn = turn;
+            let _guard = guard;
             quota.read().await;
         };
         self.space.env.tasks().serve("api.quota", reading).detach();
     }
 
-    /// Waits for a reading that has begun at this time or later.
+    /// Waits until the usage is cached from a read that began at `since` or later.
     async fn read_since(&self, since: Instant) {
-        let _turn = self.reading.lock().await;
+        let _guard = self.reading.lock().await;
         if self.known().is_none_or(|known| known.is_outdated || known.read < since) {
             self.read().await;
         }
     }
 
     async fn read(&self) {
-        let (env, read) = (&self.space.env, self.space.env.now());
+        let env = &self.space.env;
+        let read = self.space.env.now();
         let usage = match env.timeout(READ_WITHIN, self.usage(read + READ_WITHIN)).await {
             Ok(Ok(usage)) => usage,
             // The quota must not stop the writes of a cluster whose views are slow.
@@ -167,7 +178,7 @@ impl Quota {
         self.space.env.timeout_at(deadline, self.size_at(latest)).await.map_err(silent)
     }
 
-    /// Asks the views until one has applied a version.
+    /// Returns the size of the database, and polls the views until one has applied `latest`.
     async fn size_at(&self, latest: Version) -> u64 {
         let mut nodes = self.space.nodes([Role::View]);
         if nodes.iter().any(|node| node.datacenter == self.space.datacenter) {
@@ -185,7 +196,8 @@ impl Quota {
         }
     }
 
-    /// If the settings have several quotas, the least counts.
+    /// Reads the quota in bytes from the settings. If they have several quotas, the smallest
+    /// counts.
     async fn setting(&self, at: Version, deadline: Instant) -> Result<Option<u64>, CallError> {
         let pattern = Pattern {
             subject: Some(RESERVED.settings),
@@ -217,7 +229,8 @@ impl Quota {
 
 /// The size of all partitions of a database, estimated from some views; none without any.
 fn size_of_one_replica(views: impl Iterator<Item = ViewSpace>) -> Option<u64> {
-    let (mut bytes, mut replicas) = (0.0, 0.0);
+    let mut bytes = 0.0;
+    let mut replicas = 0.0;
     for view in views {
         let points =
             view.serves.iter().map(|served| (served.range.last.0 - served.range.first.0) as f64);

@@ -1,9 +1,10 @@
 //! Frees the parts of transactions that will not be committed, by appending a [`Release`].
 //!
-//! A writer that knows of the failure releases them at once. For all others, each api node watches
-//! what the views report, and releases a transaction that has got no part for [`ABANDONED_AFTER`].
-//! So a writer that pauses for longer appends an empty part now and then: this node does that for
-//! those that it [holds](Hold), and the SDK for its own.
+//! A writer that knows that its transaction has failed releases the parts at once. For other
+//! transactions, each api node watches what the views report, and releases a transaction that has
+//! got no part for [`ABANDONED_AFTER`]. So a writer that pauses for longer appends an empty part
+//! now and then: this node does that for the transactions that it [holds](Hold), and the SDK for
+//! its own.
 
 use super::Space;
 use super::accounts::Key;
@@ -19,10 +20,10 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const SWEEP_EVERY: Duration = Duration::from_secs(10);
 const APPEND_WITHIN: Duration = Duration::from_secs(6);
 
-/// See the top of this file.
+/// Releases the parts of abandoned transactions, and renews the parts that this node holds.
 pub(crate) struct Sweeper {
     node: Name,
     space: Arc<Space>,
@@ -32,7 +33,7 @@ pub(crate) struct Sweeper {
     held: Mutex<BTreeMap<Key, Weak<Hold>>>,
 }
 
-/// Keeps the parts of a transaction for which this node works.
+/// Keeps the parts of a transaction from being released as abandoned, while this node works on it.
 pub(crate) struct Hold {
     sweeper: Arc<Sweeper>,
     key: Key,
@@ -63,7 +64,8 @@ impl Sweeper {
         id: TransactionId,
         epoch: Epoch,
     ) -> Arc<Hold> {
-        let (key, mut held) = ((database, id), self.held());
+        let key = (database, id);
+        let mut held = self.held();
         held.retain(|_, hold| hold.strong_count() > 0);
         held.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
             let hold = Arc::new(Hold {
@@ -81,7 +83,7 @@ impl Sweeper {
         self.held.lock().expect("no holder panics")
     }
 
-    /// Appends a release.
+    /// Appends a release, which makes the views free the parts of a transaction.
     pub async fn release(
         &self,
         database: DatabaseId,
@@ -89,23 +91,24 @@ impl Sweeper {
         epoch: Epoch,
     ) -> Result<Version, CallError> {
         self.format.check_has_releases(epoch).await?;
-        // After a marked entry, the leader takes no later part for a copy of one that is released
-        // here.
+        // The entry is marked, so that the leader does not take a later part for a duplicate of a
+        // part that is released here.
         let fence = Fence { checked_at: LogIndex(0), is_marked: true };
         let stamp = Stamp::untimed(Writer { client: self.node.clone(), user: None });
         let body = stamp.put_with(fence, &Envelope::In(database).put_on(&release.body()));
         self.appender.append(body, self.space.env.now() + APPEND_WITHIN).await
     }
 
-    /// Runs without end.
+    /// Renews or releases idle transactions every [`SWEEP_EVERY`], and never returns.
     pub async fn sweep_regularly(self: Arc<Self>) {
         let env = &self.space.env;
-        // The newest part of each transaction, and since when it has been that.
+        // The newest part of each transaction, and since when it has been the newest.
         let mut seen: BTreeMap<Key, (LogIndex, Instant)> = BTreeMap::new();
         loop {
-            env.sleep(LOOK_EVERY).await;
+            env.sleep(SWEEP_EVERY).await;
             let uncommitted = self.space.known.read(|known| known.uncommitted().to_vec());
-            // No writer is to blame for the time in which the log takes no parts.
+            // Writers cannot append parts while the log is unavailable, so that time does not count
+            // as idle.
             let tail = if uncommitted.is_empty() {
                 None
             } else {
@@ -155,8 +158,8 @@ impl Sweeper {
 }
 
 impl Hold {
-    /// Says whether no attempt, here or on another node, can commit the parts once this node is
-    /// done with them.
+    /// Sets whether the parts are released when the hold is dropped. Pass true only if no attempt,
+    /// here or on another node, can commit them after that.
     pub fn release_at_end(&self, is_released: bool) {
         self.is_released_at_end.store(is_released, Relaxed);
     }
@@ -167,7 +170,9 @@ impl Drop for Hold {
         if !self.is_released_at_end.load(Relaxed) {
             return;
         }
-        let (sweeper, (database, id), epoch) = (self.sweeper.clone(), self.key, self.epoch);
+        let sweeper = self.sweeper.clone();
+        let (database, id) = self.key;
+        let epoch = self.epoch;
         let releasing = async move {
             let release = Release { id, up_to: LogIndex(u64::MAX) };
             if let Err(error) = sweeper.release(database, release, epoch).await {

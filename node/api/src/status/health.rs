@@ -17,10 +17,12 @@ use tokio::time::Instant;
 type Views = Vec<(Name, Arc<ViewStatusReply>)>;
 
 impl Status {
-    /// See the top of this file. It takes up to twice [`PATIENCE`].
+    /// Reports which log nodes and views keep up with the log, which api nodes respond, and the
+    /// problems of the views. Takes up to twice [`PATIENCE`].
     pub(crate) async fn health(&self) -> ApiHealthReply {
         let deadline = self.env.now() + PATIENCE;
-        // Before the goal is taken, so that a view that follows this log cannot be beyond it.
+        // The views are sampled before the goal is taken, so that a view that follows this log
+        // cannot be beyond the goal.
         let views_before = self.answering_views();
         let watching = async {
             let goal = Goal::Newest.take(&self.env, &self.log).await.ok();

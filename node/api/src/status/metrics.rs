@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A node that takes longer is reported as down. A connection around the world and a call fit into
-/// it.
+/// A node that takes longer to answer is reported as down. The time is enough for a connection
+/// around the world and one call.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait for a connection to a node that did not answer last time. Connecting goes on
@@ -32,7 +32,7 @@ impl Status {
         ApiMetricsReply { nodes, age: self.env.now() - began }
     }
 
-    /// Nodes that do not respond are missing.
+    /// The vitals of every node that responds.
     pub(crate) async fn vitals(&self) -> Vec<Vitals> {
         self.ask_all(&NodeVitals).await.into_iter().filter_map(|node| node.status.ok()).collect()
     }

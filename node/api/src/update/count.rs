@@ -15,11 +15,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long cleared graphs may take to count.
+/// How long counting the facts of cleared graphs may take.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
-/// So many settings are looked through to find that no other graph has facts.
+/// The facts that are read to find that a clear deletes nothing. A clear of all graphs spares the
+/// settings, so the look-up must get past those.
 const SETTINGS_SKIPPED_MAX: usize = 64;
-/// So many facts are read to count the cleared ones at a past version.
+/// The most facts that are read to count the cleared ones at a past version.
 const RECOUNTED_MAX: usize = 1 << 16;
 
 /// Whether some clears are known to delete nothing.

@@ -13,7 +13,7 @@ use beam_wire::message::scope::Scope;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use tokio::time::Instant;
 
-/// The views for one update at one version.
+/// Forwards the WHERE clauses of one update to a view, at one version.
 pub(crate) struct InView<'a> {
     updates: &'a Updates,
     request: &'a ApiModify,
@@ -24,7 +24,7 @@ pub(crate) struct InView<'a> {
 }
 
 impl Updates {
-    /// The views for an update that reads a source.
+    /// Returns the forwarder for an update, with the version and the deadline of `source`.
     pub(crate) fn in_view<'a>(
         &'a self,
         request: &'a ApiModify,
@@ -53,23 +53,25 @@ impl WholeViews for InView<'_> {
         limits: &Limits,
     ) -> Option<BoxStream<'_, Result<Event, QueryError>>> {
         let Updates { env, sources, .. } = self.updates;
-        let asked = &self.request.options;
-        if !sources.has_whole_views() || !sources.can_forward(operation.len(), &asked.bindings) {
+        let update_options = &self.request.options;
+        if !sources.has_whole_views()
+            || !sources.can_forward(operation.len(), &update_options.bindings)
+        {
             return None;
         }
 
         let options = QueryOptions {
-            base_iri: asked.base_iri.clone(),
+            base_iri: update_options.base_iri.clone(),
             scope: Scope {
                 memory_bytes: Some(limits.memory_bytes_max as u64),
-                ..asked.scope.clone()
+                ..update_options.scope.clone()
             },
-            union_default_graph: asked.union_default_graph,
-            infer: asked.infer,
-            skips_geometries: asked.skips_geometries,
-            tenant: asked.tenant.clone(),
-            bindings: asked.bindings.clone(),
-            notices: asked.notices,
+            union_default_graph: update_options.union_default_graph,
+            infer: update_options.infer,
+            skips_geometries: update_options.skips_geometries,
+            tenant: update_options.tenant.clone(),
+            bindings: update_options.bindings.clone(),
+            notices: update_options.notices,
             solves_update: true,
             ..QueryOptions::default()
         };

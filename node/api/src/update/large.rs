@@ -1,8 +1,8 @@
-//! Sends the changes of a large update to the log. What an operation maps one by one is copied from
-//! views as a stream.
+//! Sends the changes of a large update to the log. If an operation maps each stored fact by itself,
+//! the facts are streamed from the views.
 
 use super::Updates;
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use crate::write::{Collected, Parts};
 use beam_engine::{Change, QueryError};
 use beam_engine::{Large, StreamedMap};
@@ -74,7 +74,7 @@ impl Updates {
         let wanted = Wanted {
             at,
             graphs: map.graphs(),
-            idle: reason_by(self.env.now(), deadline) - self.env.now(),
+            idle: give_up_at(self.env.now(), deadline) - self.env.now(),
         };
         let mapping = async {
             let tally = Tally::default();
@@ -100,8 +100,8 @@ impl Updates {
     }
 }
 
-/// Facts that are mapped as a stream were not checked when the update was planned. They may not be
-/// in a reserved graph.
+/// Refuses a mapped fact in a reserved graph. Facts that are mapped as a stream were not checked
+/// when the update was planned.
 fn check_mapped(fact: &Fact) -> Result<&Fact, CallError> {
     match fact.graph {
         graph if graph == RESERVED.union => Err(QueryError::writes_union().into()),

@@ -1,10 +1,10 @@
 //! The route of SPARQL updates: it reads a version and plans the changes, and does so again after a
 //! conflict.
 //!
-//! It does not wait to learn the latest version, which takes a round trip between datacenters. It
-//! reads the newest one that this node knows. If its entry is committed, nothing that it has read
-//! was changed in between, so the version made no difference. Every other outcome rests on the read
-//! alone, and counts only once the log has confirmed the version.
+//! An update does not wait to learn the latest version, which takes a round trip between
+//! datacenters. It reads the newest version that this node knows. If its entry is committed,
+//! nothing that it has read was changed in between, so the version made no difference. Every other
+//! outcome rests on the read alone, and counts only once the log has confirmed the version.
 //!
 //! All attempts have the same id. An attempt with a conflict changes nothing, so one of them at
 //! most is committed, and a caller that lost the answer can send the update again without doing it
@@ -25,9 +25,9 @@ pub(crate) use plan::{Facts, Planner, refusal};
 use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use crate::write::{
-    AwaitVerdict, CommittedWrite, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes,
+    AwaitVerdict, CommittedWrite, Plan, PlannedWrite, Replan, Route, Sender, WriteOptions, Writes,
 };
 use beam_engine::{ChangedFacts, Large, Limits, Text, Update, Web};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
@@ -49,9 +49,9 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use unwritten::{before_writing, end_of_step};
 
-/// An update as it was asked.
+/// The request of one update, and what all its attempts need.
 #[derive(Clone, Copy)]
-struct Asked<'a> {
+struct UpdateContext<'a> {
     request: &'a ApiModify,
     sender: &'a Sender,
     /// An attempt was made in an earlier epoch, which may have committed it.
@@ -62,9 +62,9 @@ struct Asked<'a> {
     deadline: Instant,
 }
 
-impl Asked<'_> {
-    /// Runs a step that comes before the commit. Its errors say so, unless an earlier attempt may
-    /// have committed.
+impl UpdateContext<'_> {
+    /// Runs a step that comes before the commit. Its timeout or panic says that nothing was
+    /// written, unless an attempt in an earlier epoch may have committed.
     async fn before_writing<T>(
         self,
         env: &Env,
@@ -75,7 +75,7 @@ impl Asked<'_> {
     }
 }
 
-/// What updates need: that of a query to read, and that of a transaction to write.
+/// Runs the updates of one database. An update reads like a query, and commits like a transaction.
 pub(crate) struct Updates {
     pub env: Env,
     pub versions: Arc<Versions>,
@@ -86,8 +86,8 @@ pub(crate) struct Updates {
 }
 
 impl Updates {
-    /// Makes the change, if there is anything to change.
-    /// With `counted`, it also finds out how many facts that changes, which takes a few look-ups.
+    /// Runs an update, and commits its changes if it has any. With the option `counted`, the reply
+    /// also says how many facts have changed, which takes a few look-ups.
     pub(super) async fn update(
         &self,
         request: &ApiModify,
@@ -96,17 +96,24 @@ impl Updates {
     ) -> Result<(UpdateReply, Omissions), CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.expose(request, origin).await?;
-        let asked =
-            Asked { request, sender, has_crossed_epochs: false, web: None, exposure, deadline };
+        let context = UpdateContext {
+            request,
+            sender,
+            has_crossed_epochs: false,
+            web: None,
+            exposure,
+            deadline,
+        };
 
-        let changed = self.contained(exposure, self.change(asked).boxed()).await;
+        let changed = self.contained(exposure, self.change(context).boxed()).await;
         changed.map_err(|error| match Violation::of(&error) {
             Some(violation) if request.options.scope.read.is_some() => violation.restrict().into(),
             _ => error,
         })
     }
 
-    /// Begins a request, unless its text is quarantined.
+    /// Registers a request, so that the nodes which it reaches are tracked. Fails if its text is
+    /// quarantined.
     pub(crate) async fn expose(
         &self,
         request: &ApiModify,
@@ -117,7 +124,8 @@ impl Updates {
             .await
     }
 
-    /// Does the work of a request so that its text is held responsible if the node ends meanwhile.
+    /// Runs the work of a request so that the quarantine suspects its text if the node crashes
+    /// meanwhile.
     pub(crate) async fn contained<T>(
         &self,
         exposure: &Exposure,
@@ -135,7 +143,7 @@ impl Updates {
         }
     }
 
-    /// The operations of an update, and its way to other servers if it has SERVICE or LOAD.
+    /// Parses an update. Also returns its access to other servers if it has SERVICE or LOAD.
     pub(crate) async fn parse(
         &self,
         request: &ApiModify,
@@ -162,31 +170,35 @@ impl Updates {
             return Ok((update, None));
         }
 
-        // While it is held, the update must not keep a turn from the queries that call other
-        // servers.
+        // Wait for backpressure first. An update that is held back must not keep a permit from the
+        // queries that call other servers.
         self.versions.hold_back(deadline).await?;
         let web =
-            Box::pin(self.sources.outside.enter(*federates, tenant.as_ref(), deadline)).await?;
+            Box::pin(self.sources.web_access.enter(*federates, tenant.as_ref(), deadline)).await?;
         Ok((update, Some(web)))
     }
 
-    async fn change(&self, asked: Asked<'_>) -> Result<(UpdateReply, Omissions), CallError> {
-        let Asked { request, sender, exposure, deadline, .. } = asked;
+    async fn change(
+        &self,
+        context: UpdateContext<'_>,
+    ) -> Result<(UpdateReply, Omissions), CallError> {
+        let UpdateContext { request, sender, exposure, deadline, .. } = context;
         let UpdateOptions { counted, condition, .. } = &request.options;
         let (update, web) = self.parse(request, exposure, deadline).await?;
 
         // A conflict with a condition is for the caller to resolve.
         let replan = if condition.is_some() { Replan::Never } else { Replan::UntilDeadline };
-        let order = Order { sender, wait: AwaitVerdict::always_if(*counted), replan, deadline };
+        let write_options =
+            WriteOptions { sender, wait: AwaitVerdict::always_if(*counted), replan, deadline };
         let mut route = Updating {
             updates: self,
             update: &update,
-            asked: Asked { web: web.as_ref(), ..asked },
+            context: UpdateContext { web: web.as_ref(), ..context },
             guess: None,
             counts: None,
             unusable: None,
         };
-        let written = self.writes.commit(&mut route, order).await?;
+        let written = self.writes.commit(&mut route, write_options).await?;
 
         let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
         let outcome = Outcome { version: written.version, attempts: written.plans };
@@ -194,21 +206,21 @@ impl Updates {
         Ok((UpdateReply { outcome, effect, kept_in: None }, omissions))
     }
 
-    /// How many facts the update has changed when it was committed at a version. None if they can't
-    /// be counted any more.
+    /// Counts the facts that the update has changed by its commit at `committed`, by planning it
+    /// again at the version before. Returns none if they can no longer be counted.
     async fn effect_at(
         &self,
         update: &Update,
-        asked: Asked<'_>,
+        context: UpdateContext<'_>,
         committed: Version,
     ) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
-        let planned = self.plan(update, asked, before).await;
-        asked.exposure.set_evaluating(false);
+        let planned = self.plan(update, context, before).await;
+        context.exposure.set_evaluating(false);
         match planned {
             Ok(planned) => {
                 let Counts { changed, clears, .. } = *planned.counts?;
-                self.recount(&changed?, &clears?, committed, asked.deadline)
+                self.recount(&changed?, &clears?, committed, context.deadline)
                     .await
                     .filter(|effect| effect.exact)
             }
@@ -221,7 +233,9 @@ impl Updates {
         }
     }
 
-    /// The same for changes that are known to be the committed ones.
+    /// Counts how many of `changed` and of the facts of `clears` the commit at `committed` has
+    /// really changed. The caller must know that these are the committed changes. Returns none if
+    /// they cannot be counted.
     async fn recount(
         &self,
         changed: &ChangedFacts,
@@ -230,7 +244,7 @@ impl Updates {
         deadline: Instant,
     ) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
-        let source = self.sources.at(before, reason_by(self.env.now(), deadline));
+        let source = self.sources.at(before, give_up_at(self.env.now(), deadline));
         let effect = match count::recount_cleared(&source, clears).await {
             Ok(cleared) => changed.effect(&source, cleared?).await,
             Err(error) => Err(error.into()),
@@ -247,25 +261,25 @@ impl Updates {
 struct Updating<'a> {
     updates: &'a Updates,
     update: &'a Update,
-    asked: Asked<'a>,
-    /// The version of the last plan, if it was a guess or clears graphs: later writes may then
-    /// change the counts.
+    context: UpdateContext<'a>,
+    /// The version that the last plan has read, if that version was a guess, or if the plan has
+    /// clears or parts. Later writes may then change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
-    /// The notice of the last plan.
+    /// The unusable geometries that the last plan has skipped.
     unusable: Option<UnusableGeometries>,
 }
 
 impl Route for Updating<'_> {
     fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>> {
         Box::pin(async move {
-            let Updating { updates, update, asked, .. } = *self;
-            let snapshot = updates.snapshot(update, asked.request, asked.deadline).await?;
+            let Updating { updates, update, context, .. } = *self;
+            let snapshot = updates.snapshot(update, context.request, context.deadline).await?;
             let (Snapshot { version: read, is_guess }, planned) = match snapshot.is_guess {
-                true => Box::pin(updates.plan_ahead(update, asked, snapshot.version)).await?,
-                false => (snapshot, updates.plan(update, asked, snapshot.version).await?),
+                true => Box::pin(updates.plan_ahead(update, context, snapshot.version)).await?,
+                false => (snapshot, updates.plan(update, context, snapshot.version).await?),
             };
-            asked.exposure.set_evaluating(false);
+            context.exposure.set_evaluating(false);
 
             self.guess = (is_guess || matches!(planned.facts, Facts::Large(..))).then_some(read);
             self.counts = planned.counts;
@@ -281,25 +295,26 @@ impl Route for Updating<'_> {
     }
 
     fn cross_epochs(&mut self) -> bool {
-        self.asked.has_crossed_epochs = true;
+        self.context.has_crossed_epochs = true;
         true
     }
 }
 
 impl Updating<'_> {
-    /// Sends ahead the facts that do not fit into the last entry.
+    /// Appends the facts that do not fit into the last entry as parts, and returns the write that
+    /// commits them.
     async fn stage(
         &mut self,
         mut large: Large,
         read: Version,
         reads: Vec<u64>,
     ) -> Result<PlannedWrite, CallError> {
-        let Asked { request, deadline, .. } = self.asked;
+        let UpdateContext { request, deadline, .. } = self.context;
         let env = &self.updates.env;
         let clears = std::mem::take(&mut large.planned.clears);
         let collecting = self.updates.collect(request.id, read, large, deadline).boxed();
         let collected =
-            self.asked.before_writing(env, end_of_step(env, deadline), collecting).await?;
+            self.context.before_writing(env, end_of_step(env, deadline), collecting).await?;
 
         if let Some(Counts { effect, changed: None, .. }) = self.counts.as_deref_mut() {
             effect.inserted += collected.inserts;
@@ -324,19 +339,20 @@ impl Updating<'_> {
         match (changed, clears) {
             // The plan may have read the update's own first copy.
             (Some(_), _) if is_duplicate => {
-                self.updates.effect_at(self.update, self.asked, written.version).await
+                self.updates.effect_at(self.update, self.context, written.version).await
             }
             (None, _) if is_duplicate => None,
             // The look-ups for the counts are in no read set.
             (Some(changed), Some(clears)) if may_have_missed_writes => {
-                self.updates.recount(changed, clears, written.version, self.asked.deadline).await
+                self.updates.recount(changed, clears, written.version, self.context.deadline).await
             }
             _ => Some(*effect),
         }
     }
 }
 
-/// What the reply to an update says that it has left out.
+/// What the update has left out, for its reply: unusable geometries, and ignored keys of loaded
+/// documents.
 pub(crate) fn omissions(
     unusable: Option<UnusableGeometries>,
     web: Option<&Arc<dyn Web>>,

@@ -1,7 +1,7 @@
 //! Chooses the version that an update reads, and plans its changes there.
 
 use super::unwritten::end_of_step;
-use super::{Asked, Updates, count, invalid_term};
+use super::{UpdateContext, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Privilege, Sender};
 use beam_engine::{
@@ -39,7 +39,7 @@ impl Snapshot {
     }
 }
 
-/// What planning needs. It holds a slot of the node's queries.
+/// The source and the limits for planning changes. A planner holds one of the node's query slots.
 pub(crate) struct Planner<'a> {
     pub source: Lookups<'a>,
     pub limits: Limits,
@@ -57,7 +57,7 @@ pub(crate) enum Facts {
     None,
     /// One entry of the log.
     Entry(PlannedWrite),
-    /// Clears, or several entries; and the read set.
+    /// Changes that have clears or need several entries, and the read set.
     Large(Box<Large>, Vec<u64>),
 }
 
@@ -67,7 +67,7 @@ pub(super) struct Counts {
     /// The changed facts; none if they are too many to be looked up. They are then counted as they
     /// leave for the log.
     pub changed: Option<ChangedFacts>,
-    /// The cleared graphs. None if they are too large to be counted again at a past version.
+    /// The cleared graphs; none if they are too large to be counted again at a past version.
     pub clears: Option<Vec<GraphPattern>>,
 }
 
@@ -86,8 +86,8 @@ impl Updates {
             Some(since) => Position::AtLeast(since),
             None => Position::Recent,
         };
-        // A conflict with a condition is final, so it must not come from a wrong guess. Other
-        // servers would be called twice for one.
+        // A conflict with a condition is final, so it must not come from a wrong guess. A wrong
+        // guess would also call other servers twice.
         let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
         let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
             Some(version) => Snapshot { version, is_guess: true },
@@ -101,29 +101,31 @@ impl Updates {
     async fn check_seen(&self, request: &ApiModify, deadline: Instant) -> Result<(), CallError> {
         let since = request.options.condition.as_ref().map(|condition| condition.since);
         for least in request.options.at_least.into_iter().chain(since) {
-            self.versions.current(least, deadline).await?;
+            self.versions.in_current_epoch(least, deadline).await?;
         }
         Ok(())
     }
 
-    /// Plans at a guess, while the log is asked for the latest version. Only the plan of one entry
-    /// goes ahead without the answer. If the guess proves outdated, planning begins again at once,
-    /// so it has lost no more than the wait for that answer.
+    /// Plans at a guessed version, while the log is asked for the latest one. Only a small plan
+    /// goes ahead without the log's answer. If the guess proves outdated, planning begins again at
+    /// once, so the update loses no more than the wait for that answer.
     pub(super) async fn plan_ahead(
         &self,
         update: &Update,
-        asked: Asked<'_>,
+        context: UpdateContext<'_>,
         guess: Version,
     ) -> Result<(Snapshot, Planned), CallError> {
-        let mut asking = pin!(self.versions.latest_for_update(asked.deadline));
-        let mut planning = self.plan(update, asked, guess).boxed();
+        let mut asking = pin!(self.versions.latest_for_update(context.deadline));
+        let mut planning = self.plan(update, context, guess).boxed();
         let latest = tokio::select! { biased;
             latest = &mut asking => latest?,
             planned = &mut planning => {
-                if planned.as_ref().is_ok_and(Planned::needs_no_confirmation) || is_planted(Bug::SnapshotUnconfirmed) {
+                if planned.as_ref().is_ok_and(Planned::needs_no_confirmation)
+                    || is_planted(Bug::SnapshotUnconfirmed)
+                {
                     return Ok((Snapshot { version: guess, is_guess: true }, planned?));
                 }
-                asked.exposure.set_evaluating(false);
+                context.exposure.set_evaluating(false);
                 planning = std::future::ready(planned).boxed();
                 asking.await?
             }
@@ -132,26 +134,26 @@ impl Updates {
             return Ok((Snapshot::certain(guess), planning.await?));
         }
         drop(planning);
-        asked.exposure.set_evaluating(false);
-        self.check_seen(asked.request, asked.deadline).await?;
-        Ok((Snapshot::certain(latest), self.plan(update, asked, latest).await?))
+        context.exposure.set_evaluating(false);
+        self.check_seen(context.request, context.deadline).await?;
+        Ok((Snapshot::certain(latest), self.plan(update, context, latest).await?))
     }
 
-    /// What makes the update's changes at a version. The update holds a slot only here, and not
+    /// Plans the update's changes at the version `read`. The update holds a slot only here, and not
     /// while it waits for the log.
     pub(super) async fn plan(
         &self,
         update: &Update,
-        asked: Asked<'_>,
+        context: UpdateContext<'_>,
         read: Version,
     ) -> Result<Planned, CallError> {
-        let Asked { request, sender, exposure, deadline, .. } = asked;
+        let UpdateContext { request, sender, exposure, deadline, .. } = context;
         let options @ UpdateOptions { counted, condition, .. } = &request.options;
         let Planner { source, limits, _admitted } =
             self.planner(read, options, sender, exposure.control(), deadline).await?;
         exposure.set_evaluating(true);
         let resources = Resources {
-            web: asked.web.cloned(),
+            web: context.web.cloned(),
             unusable: options.notices.then(UnusableValues::default),
             ..limits.resources
         };
@@ -175,12 +177,12 @@ impl Updates {
             true => self.settings.run_with(read, deadline, plan).boxed(),
             false => plan(Default::default()),
         };
-        let changes = asked.before_writing(&self.env, planned_by, planning).await?;
+        let changes = context.before_writing(&self.env, planned_by, planning).await?;
 
         let unusable = limits.resources.unusable.as_ref().and_then(UnusableValues::notice);
 
         let check = || has_no_effect(&changes, &source).boxed();
-        if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
+        if condition.is_none() && context.before_writing(&self.env, planned_by, check()).await? {
             return Ok(Planned { facts: Facts::None, counts: None, unusable });
         }
         let counts =
@@ -231,7 +233,7 @@ impl Updates {
         let Some(cleared) = self.count_cleared(clears, source.at, source.deadline).await else {
             return Ok(None);
         };
-        if changes.large.as_ref().is_some_and(|large| !is_short(large, limits)) {
+        if changes.large.as_ref().is_some_and(|large| !fits_one_entry(large, limits)) {
             return Ok(Some(Box::new(Counts {
                 effect: Effect { inserted: 0, deleted: cleared, exact: false },
                 changed: None,
@@ -256,7 +258,8 @@ impl Planned {
         match &self.facts {
             Facts::None => false,
             Facts::Entry(_) => true,
-            // Large cleared graphs are not counted again.
+            // A counted plan needs the confirmed version, because large cleared graphs cannot be
+            // counted again after the commit.
             Facts::Large(large, _) => {
                 let facts = large.planned.deletes.len() + large.planned.inserts.len();
                 self.counts.is_none() && large.maps.is_empty() && facts <= FEW_FACTS
@@ -306,8 +309,8 @@ async fn has_no_effect(changes: &Changes, source: &Lookups<'_>) -> Result<bool, 
     Ok(only_clears && count::are_empty(source, &planned.clears).await?)
 }
 
-/// Whether the facts beside the clears are no more than those of one entry.
-fn is_short(Large { planned, maps }: &Large, limits: &Limits) -> bool {
+/// Whether the deletes and inserts, without the clears, are few enough for one entry.
+fn fits_one_entry(Large { planned, maps }: &Large, limits: &Limits) -> bool {
     maps.is_empty() && Some(planned.deletes.len() + planned.inserts.len()) <= limits.entry_facts_max
 }
 

@@ -14,13 +14,14 @@ use tokio::time::Instant;
 /// pause.
 const REPLY_WITHIN: Duration = Duration::from_millis(500);
 
-/// When a step that begins now is given up. It gets at least nine tenths of the time that is left.
+/// The deadline of a step that begins now, which leaves time for the reply. The step gets at least
+/// nine tenths of the time that is left.
 pub(crate) fn end_of_step(env: &Env, deadline: Instant) -> Instant {
     deadline - REPLY_WITHIN.min(deadline.saturating_duration_since(env.now()) / 10)
 }
 
-/// Runs a step of an update of which the log has nothing that can commit. `until` is from
-/// [`end_of_step`].
+/// Runs a step of an update that has appended nothing which can commit, and marks a timeout or a
+/// panic as unwritten. `until` is from [`end_of_step`].
 pub(crate) async fn before_writing<T>(
     env: &Env,
     until: Instant,
@@ -37,7 +38,7 @@ pub(crate) async fn before_writing<T>(
     outcome.map_err(|error| {
         let leaves_doubt =
             error.code == Code::Deadline || (error.is_panic() && error.is_retryable());
-        // What such a step appends is a part, which changes nothing without its commit.
+        // Such a step appends only parts, which change nothing without their commit.
         let message = match &error.problem {
             Some(Problem::AppendTimedOut(timeout)) => {
                 timeout.explain("the update timed out at the log")

@@ -10,21 +10,22 @@ use beam_wire::{CallError, Code, Epoch, Version};
 use tokio::time::Instant;
 
 impl Versions {
-    /// The same version in the newest epoch that the views know. Refused if it was lost when that
-    /// epoch began.
-    pub(crate) async fn current(
+    /// Translates a version into the newest epoch that the views know. Fails if the version was
+    /// lost when that epoch began.
+    pub(crate) async fn in_current_epoch(
         &self,
         version: Version,
         deadline: Instant,
     ) -> Result<Version, CallError> {
         match position::epoch(self.views.table().iter()) {
             Some(epoch) if version.epoch < epoch => self.translated(version, deadline).await,
-            // If its epoch is newer, the views will learn of it soon.
+            // The views will soon learn of an epoch that is newer than theirs.
             _ => Ok(version),
         }
     }
 
-    /// The same version in the epoch of the log.
+    /// Translates a version into the current epoch of the log, which it asks for the list of
+    /// epochs.
     pub(super) async fn translated(
         &self,
         version: Version,
@@ -51,8 +52,8 @@ impl Versions {
     }
 }
 
-/// The same version in `epoch`, whose history is `epochs`. Entries that the new epoch has kept have
-/// the same index in both. A later index is lost, and the reader gets an error.
+/// Translates a version into `epoch`, whose history is `epochs`. Entries that the new epoch has
+/// kept have the same index in both. A later index is lost, and the reader gets an error.
 fn translate(version: Version, epoch: Epoch, epochs: &[EpochStart]) -> Result<Version, CallError> {
     let Version { epoch: of, index } = version;
     match shared_up_to(epochs, of) {

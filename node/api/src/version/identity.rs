@@ -1,5 +1,5 @@
-//! The log whose versions this node answers with. Sessions and watchers compare it with the one
-//! that they have read before.
+//! The identity of the log that this node's versions belong to. Sessions and watchers compare it
+//! with the identity of the log that they have read before.
 
 use super::Versions;
 use beam_remote::view::{Asking, View, Views};
@@ -13,12 +13,13 @@ use std::time::Duration;
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 impl Versions {
-    /// Proves the place of a session, and returns it with the parts that it lacks.
+    /// Has the log check the place of a session, and returns the place with its missing fields
+    /// filled in.
     pub(crate) async fn complete(&self, place: Place) -> Result<Place, CallError> {
         self.log.complete(self.in_this_log(place).await?).await
     }
 
-    /// The place with the identity of this database's log. Refused if it is of another one.
+    /// Adds the identity of this cluster's log to a place. Fails if the place names another log.
     pub(crate) async fn in_this_log(&self, place: Place) -> Result<Place, CallError> {
         let log = self.identity().await;
         if let Some((theirs, ours)) = place.log.zip(log).filter(|(theirs, ours)| theirs != ours) {
@@ -53,8 +54,8 @@ impl Versions {
             self.views.call(view, Asking::Behind, ViewPlaces, self.env.now() + ANSWER_WITHIN);
         loop {
             let view = places.next().await?.ok()?;
-            if let Some(log) =
-                view.place.and_then(|place| place.log).filter(|_| view.status.state.answers())
+            if view.status.state.answers()
+                && let Some(log) = view.place.and_then(|place| place.log)
             {
                 return Some(log);
             }

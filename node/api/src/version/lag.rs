@@ -1,4 +1,5 @@
-//! How far the views are behind the log, in entries and in time. Plain data in, plain data out.
+//! How far the views are behind the log, in entries and in time. There is no I/O here, and no
+//! clock.
 //!
 //! The number of missing entries says little by itself: one view applies them in a second, another
 //! in minutes, and readers of `Latest` wait that long. So the age of the oldest missing entry is
@@ -15,20 +16,20 @@ use std::time::Duration;
 pub struct Lag {
     /// The epoch of the log; none before anything was seen.
     epoch: Option<Epoch>,
-    /// When an index was first seen in the log. Ascending in both.
+    /// When each index was first seen in the log. Both the times and the indexes ascend.
     marks: VecDeque<(Duration, LogIndex)>,
-    /// What the views covered, and when; of the last [`RATE_OVER`].
+    /// The index that the views covered at each sampled time, over the last [`RATE_OVER`].
     covered: VecDeque<(Duration, LogIndex)>,
 }
 
 /// How far the views are behind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Behind {
-    /// In entries.
+    /// The number of entries that the views have yet to apply.
     pub entries: u64,
-    /// The age of the oldest entry that they do not cover.
+    /// The age of the oldest entry that the views have yet to apply.
     pub age: Duration,
-    /// How long they need to catch up at their recent rate. None while that is not known.
+    /// How long the views need to catch up at their recent rate; none while the rate is unknown.
     pub need: Option<Duration>,
 }
 
@@ -47,7 +48,7 @@ const RATE_AFTER: Duration = Duration::from_millis(500);
 pub(super) const AGE_MAX: Duration = Duration::from_secs(4);
 
 impl Lag {
-    /// The log reached a version.
+    /// Notes that the log has reached the version `end`.
     pub fn saw(&mut self, end: Version, now: Duration) {
         if Some(end.epoch) < self.epoch {
             return;
@@ -74,8 +75,9 @@ impl Lag {
         Some(Version { epoch: self.epoch?, index: self.marks.back()?.1 })
     }
 
-    /// A quorum, asked at this time, has said where the log ends. What was seen beyond that before
-    /// was of another log.
+    /// Notes the end of the log that a quorum has returned for a request sent at `asked_at`. If
+    /// this node saw a later version before that request, that version was of another log, and all
+    /// measurements are reset.
     pub fn ends_at(&mut self, end: Version, asked_at: Duration) {
         let is_beyond =
             |(at, index): &(Duration, LogIndex)| *index > end.index && *at + MARK_EVERY < asked_at;
@@ -91,19 +93,23 @@ impl Lag {
         if Some(covered.epoch) != self.epoch {
             return Behind { entries: 0, age: Duration::ZERO, need: None };
         }
-        let Behind { entries, age, .. } = self.now(covered, now);
+        let Behind { entries, age, .. } = self.behind_without_rate(covered, now);
         // A rate is not measured while there is nothing to apply.
         if entries == 0 {
             self.covered.clear();
         }
-        let rate = self.rate(covered.index, now).filter(|_| age >= RATE_AFTER);
-        let need =
-            rate.map(|rate| Duration::from_secs_f64((entries as f64 / rate.max(0.01)).min(3600.0)));
+        let need = match self.rate(covered.index, now) {
+            Some(rate) if age >= RATE_AFTER => {
+                Some(Duration::from_secs_f64((entries as f64 / rate.max(0.01)).min(3600.0)))
+            }
+            _ => None,
+        };
         Behind { entries, age, need }
     }
 
-    /// The same for views whose rate is not measured.
-    pub fn now(&self, covered: Version, now: Duration) -> Behind {
+    /// The lag of views that cover the version `covered`, without measuring their rate. So `need`
+    /// is none.
+    pub fn behind_without_rate(&self, covered: Version, now: Duration) -> Behind {
         let newest = self.marks.back().map_or(LogIndex(0), |(_, index)| *index);
         Behind {
             entries: newest.0.saturating_sub(covered.index.0),
@@ -114,7 +120,7 @@ impl Lag {
 
     /// Whether the views that were last passed to [`Lag::behind`] have applied nothing for
     /// `RATE_OVER`.
-    pub fn stand_still(&self, now: Duration) -> bool {
+    pub fn is_stalled(&self, now: Duration) -> bool {
         let (first, last) = (self.covered.front(), self.covered.back());
         first.zip(last).is_some_and(|(first, last)| {
             first.1 == last.1 && now.saturating_sub(first.0) >= RATE_OVER
@@ -141,11 +147,11 @@ impl Lag {
         }
         let (at, index) = self.covered.front()?;
         let took = now.saturating_sub(*at);
-        let came = covered.0.saturating_sub(index.0);
+        let applied = covered.0.saturating_sub(index.0);
         // With no progress, wait longer before reporting a rate of 0: a single large entry may take
         // a while.
-        let known_after = if came == 0 { RATE_OVER } else { RATE_AFTER };
-        (took >= known_after).then(|| came as f64 / took.as_secs_f64())
+        let known_after = if applied == 0 { RATE_OVER } else { RATE_AFTER };
+        (took >= known_after).then(|| applied as f64 / took.as_secs_f64())
     }
 }
 
@@ -207,7 +213,7 @@ mod tests {
             "{entries} entries at 10 per second do not take {need:?}"
         );
         assert_eq!(pressure(behind[20], 1_000_000), Pressure::Hold);
-        // They stop for a moment: what they did before counts.
+        // The views pause for a moment, and their earlier rate still counts.
         let paused = lag.behind(at(1, 20), ms(2600));
         assert!(paused.need.unwrap() < ms(30_000), "{paused:?}");
         assert!(lag.covered.len() <= 64);
@@ -237,10 +243,10 @@ mod tests {
             [(0, 100, false), (1000, 100, false), (2000, 100, true), (2500, 101, false)]
         {
             lag.behind(at(1, covered), ms(time));
-            assert_eq!(lag.stand_still(ms(time)), still, "at {time} ms");
+            assert_eq!(lag.is_stalled(ms(time)), still, "at {time} ms");
         }
         assert_eq!(
-            lag.now(at(1, 150), ms(2500)),
+            lag.behind_without_rate(at(1, 150), ms(2500)),
             Behind { entries: 50, age: ms(2500), need: None }
         );
     }

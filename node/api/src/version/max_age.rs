@@ -1,9 +1,9 @@
-//! Reads with a greatest age. While they arrive, this node keeps asking the log where it
-//! [ends](super::tail_cache), so that they need not wait.
+//! Reads with a maximum age. While they arrive, this node polls the log and [caches its
+//! tail](super::tail_cache), so that the reads need not wait for the log.
 
 use super::Versions;
 use super::resolve::TAIL_TIMEOUT;
-use super::tail_cache::{Ends, Moment};
+use super::tail_cache::{Moment, TailCache};
 use beam_wire::message::age::{Behind, Tail};
 use beam_wire::message::request::Bounded;
 use beam_wire::{CallError, Position, Version};
@@ -12,11 +12,12 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The regular questions that may be under way: enough for a round trip of 600 ms.
-const QUESTIONS_MAX: usize = 32;
+/// The polls that may be in flight: enough for a round trip of 600 ms.
+const POLLS_MAX: usize = 32;
 
 impl Versions {
-    /// As [`Versions::resolve`], for a request that may do with less than the latest version.
+    /// Returns the version to read. If the position is `Latest` and `bounded` is given, the version
+    /// may lack the writes of the last `max_age`. Other requests go to [`Versions::resolve`].
     pub(crate) async fn resolve_bounded(
         &self,
         position: Position,
@@ -27,20 +28,24 @@ impl Versions {
             return self.resolve(position, deadline).await;
         };
         let now = self.moment();
-        if self.ends().want(max_age, now.uptime) {
-            self.ends_are_wanted.notify_one();
+        if self.tail_cache().want(max_age, now.uptime) {
+            self.poll_sooner.notify_one();
         }
 
-        let known = self.ends().within(max_age, now);
+        let known = self.tail_cache().within(max_age, now);
         let version = self.resolve(position, deadline).await?;
-        let end = match known.filter(|end| end.epoch == version.epoch) {
-            Some(end) => end,
-            None => Box::pin(self.end_within(max_age, deadline)).await?,
+        let tail = match known.filter(|tail| tail.epoch == version.epoch) {
+            Some(tail) => tail,
+            None => Box::pin(self.tail_within(max_age, deadline)).await?,
         };
-        Ok(version.max(end))
+        Ok(version.max(tail))
     }
 
-    async fn end_within(&self, max_age: Duration, deadline: Instant) -> Result<Version, CallError> {
+    async fn tail_within(
+        &self,
+        max_age: Duration,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let _waiting = self.admission.version()?;
         let Tail { reply, notice } = self.ask_log(&self.latest, deadline).await?;
         notice.map_or(Ok(reply), |behind| behind.check_age(max_age).map(|()| reply))
@@ -54,25 +59,25 @@ impl Versions {
         })
     }
 
-    /// Asks the log for its end, as often as the reads of late need it. A question does not wait
-    /// for the answer to the one before.
-    pub(crate) async fn ask_for_ends(self: Arc<Self>) {
-        let mut questions = FuturesUnordered::new();
+    /// Polls the log for its tail, as often as recent reads need it. A poll does not wait for the
+    /// answer to the previous one.
+    pub(crate) async fn poll_tail_regularly(self: Arc<Self>) {
+        let mut polls = FuturesUnordered::new();
         let mut last_asked = self.env.now();
         loop {
-            let has_room = questions.len() < QUESTIONS_MAX;
-            let pause = if has_room { self.ends().pause(self.uptime()) } else { None };
+            let has_room = polls.len() < POLLS_MAX;
+            let pause = if has_room { self.tail_cache().pause(self.uptime()) } else { None };
             tokio::select! { biased;
-                // A read that finds no answer asks by itself, and gets the error.
-                Some(answer) = questions.next() => if let Err(error) = answer {
+                // A read that finds no cached tail asks the log by itself, and gets the error.
+                Some(answer) = polls.next() => if let Err(error) = answer {
                     tracing::debug!("the log has not said where it ends: {error}");
                 },
-                () = self.ends_are_wanted.notified() => {}
+                () = self.poll_sooner.notified() => {}
                 () = self.env.sleep_until(last_asked + pause.unwrap_or_default()),
                     if pause.is_some() =>
                 {
                     last_asked = self.env.now();
-                    questions.push(self.latest(last_asked + TAIL_TIMEOUT));
+                    polls.push(self.latest(last_asked + TAIL_TIMEOUT));
                 }
             }
         }
@@ -82,7 +87,7 @@ impl Versions {
         Moment { uptime: self.uptime(), unix_time: self.env.unix_time() }
     }
 
-    pub(super) fn ends(&self) -> MutexGuard<'_, Ends> {
-        self.ends.lock().expect("no holder panics")
+    pub(super) fn tail_cache(&self) -> MutexGuard<'_, TailCache> {
+        self.tail_cache.lock().expect("no holder panics")
     }
 }

@@ -1,11 +1,11 @@
 //! Which version a call reads, and whether the views keep up with the log.
 //!
 //! [`resolve`] turns a [`Position`](beam_wire::Position) into a version. For `Latest` it asks the
-//! log where it ends ([`tail_batcher`]); for all else it uses what the views report
-//! ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds how old that may be. [`wait`]
-//! lets queries wait for views that are about to apply their version, and [`pressure`] slows or
-//! refuses writes when the views fall behind ([`lag`]). After a recovery or a restore, [`epoch`]
-//! translates older versions.
+//! log for its *tail*, the newest committed version ([`tail_batcher`]). For other positions it uses
+//! what the views report ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds the age
+//! of such a version. [`wait`] lets queries wait for views that are about to apply their version,
+//! and [`pressure`] slows or refuses writes when the views fall behind ([`lag`]). After a recovery
+//! or a restore, [`epoch`] translates older versions.
 
 mod epoch;
 mod identity;
@@ -27,8 +27,8 @@ use beam_wire::{CallError, Name};
 use futures::future::BoxFuture;
 use progress::Progress;
 use std::sync::{Arc, Mutex};
-use tail_batcher::Latest;
-use tail_cache::Ends;
+use tail_batcher::TailBatcher;
+use tail_cache::TailCache;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -39,13 +39,15 @@ pub(crate) struct Versions {
     log: RemoteLog,
     views: RemoteViews,
     admission: Arc<Admission>,
-    /// The questions of reads, whose answers may rest on clocks.
-    latest: Latest,
-    /// The questions that a quorum answers.
-    confirmed: Latest,
-    ends: Mutex<Ends>,
-    /// Signals that a read wants a shorter age than those before it.
-    ends_are_wanted: Notify,
+    /// Tail requests for reads. With `[log] local_reads`, their answers depend on the clocks of the
+    /// log nodes.
+    latest: TailBatcher,
+    /// Tail requests that a quorum of the log confirms.
+    confirmed: TailBatcher,
+    tail_cache: Mutex<TailCache>,
+    /// Wakes the task that polls the tail, when a read has a shorter maximum age than earlier
+    /// reads.
+    poll_sooner: Notify,
     pub progress: Progress,
     started: Instant,
 }
@@ -60,16 +62,17 @@ impl Versions {
     ) -> Versions {
         let shared =
             |ask: for<'a> fn(&'a RemoteLog, Instant) -> BoxFuture<'a, Result<Tail, CallError>>| {
-                let (clock, log) = (env.clone(), log.clone());
-                Latest::new(env, move || {
-                    let (log, deadline) = (log.clone(), clock.now() + resolve::TAIL_TIMEOUT);
+                let clock = env.clone();
+                let log = log.clone();
+                TailBatcher::new(env, move || {
+                    let log = log.clone();
+                    let deadline = clock.now() + resolve::TAIL_TIMEOUT;
                     Box::pin(async move { ask(&log, deadline).await })
                 })
             };
         let latest = shared(RemoteLog::tail_for_reads);
         let confirmed =
             shared(|log, deadline| log.noticed_tail(true, deadline)).sharing_errors_with(&latest);
-        let (ends, ends_are_wanted, progress) = Default::default();
         Versions {
             env: env.clone(),
             datacenter,
@@ -78,9 +81,9 @@ impl Versions {
             admission,
             latest,
             confirmed,
-            ends,
-            ends_are_wanted,
-            progress,
+            tail_cache: Mutex::default(),
+            poll_sooner: Notify::new(),
+            progress: Progress::default(),
             started: env.now(),
         }
     }

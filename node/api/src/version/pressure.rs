@@ -11,11 +11,11 @@ use tokio::time::Instant;
 /// What to do about writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pressure {
-    /// Accept them.
+    /// Accept writes at once.
     None,
-    /// Accept each after a pause.
+    /// Accept each write after this pause.
     Slow(Duration),
-    /// Hold them: the views must catch up first.
+    /// Hold writes until the views have caught up.
     Hold,
 }
 
@@ -29,16 +29,16 @@ const AGE_SLOWED: Duration = Duration::from_secs(1);
 /// When a refused writer may retry. In less time the views hardly catch up.
 const RETRY_AFTER_MS: u32 = 1000;
 
-/// A held write is refused so long before its deadline, so that its caller learns that nothing was
-/// changed.
+/// A held write is refused this long before its deadline, so that its caller learns that nothing
+/// was changed.
 const REFUSED_BEFORE: Duration = Duration::from_millis(500);
 
-/// The time between two looks at the views while a write is held.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The time between two polls of the views' lag while a write is held.
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Versions {
-    /// Delays a write while the views of our datacenter are behind. Refuses it if they still are at
-    /// its deadline.
+    /// Delays a write while the views of this datacenter are behind. Refuses the write if they are
+    /// still too far behind at its deadline.
     pub(crate) async fn hold_back(&self, deadline: Instant) -> Result<(), CallError> {
         let Some(window) = self.window() else { return Ok(()) };
         while let Some(behind) = self.progress.behind(self.views.table(), self.uptime()) {
@@ -52,7 +52,7 @@ impl Versions {
                 Pressure::Hold if left.is_zero() => {
                     return Err(too_far_behind(&self.datacenter, behind));
                 }
-                Pressure::Hold => self.env.sleep(LOOK_EVERY.min(left)).await,
+                Pressure::Hold => self.env.sleep(POLL_EVERY.min(left)).await,
             }
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! How far the log and the views are, as this node knows it, and which version is recent. Plain
-//! data in, plain data out.
+//! How far the log and the views are, as this node knows it, and which version is recent. There is
+//! no I/O here, and no clock.
 
 use super::lag::{AGE_MAX, Behind, Lag};
 use beam_fanout::position;
@@ -18,7 +18,7 @@ struct State {
     lag: Lag,
     covered: Option<Covered>,
     /// The newest version that a reader of `Recent` has received.
-    given: Option<Version>,
+    last_returned: Option<Version>,
     /// The first version that this node has seen in the log, of the newest epoch.
     first_seen: Option<Version>,
 }
@@ -26,16 +26,16 @@ struct State {
 /// The newest versions that views cover.
 #[derive(Clone)]
 struct Covered {
-    /// The views.
+    /// The table of views from which the two versions were computed.
     table: Arc<[View]>,
     /// The newest version that the views of our datacenter cover.
     at_home: Result<Version, Uncovered>,
-    /// All of them together.
+    /// The newest version that the views of all datacenters cover together.
     everywhere: Result<Version, Uncovered>,
 }
 
 impl Progress {
-    /// The log has reached a version.
+    /// Notes that the log has reached the version `end`.
     pub fn saw_in_log(&self, end: Version, now: Duration) {
         let mut state = self.state();
         state.lag.saw(end, now);
@@ -47,13 +47,14 @@ impl Progress {
         self.state().lag.newest()
     }
 
-    /// See [`Lag::ends_at`].
+    /// Notes the end of the log that a quorum has returned. This resets the measured lag if that
+    /// was of another log ([`Lag::ends_at`]).
     pub fn log_ends_at(&self, end: Version, asked_at: Duration) {
         self.state().lag.ends_at(end, asked_at);
     }
 
-    /// Whether views certainly know all that was committed in an epoch from an index on, as far as
-    /// it is within their window. An epoch that a recovery from views has begun knows no earlier
+    /// Whether the views certainly know every id that was committed in `epoch` from `index` on,
+    /// within their verdict window. After a recovery from views, the new epoch knows no earlier
     /// ids.
     pub fn is_known_from(&self, epoch: Epoch, index: LogIndex) -> bool {
         epoch == Epoch(1)
@@ -98,18 +99,24 @@ impl Progress {
     /// all, because slowing writes would not help.
     ///
     /// If our datacenter's views do not cover every range, the lag of all views together counts.
-    /// The same applies if ours make no progress, for example because their disks are full: slowing
-    /// writes would not help them.
+    /// That lag also counts if our views make no progress, for example because their disks are
+    /// full: slowing writes would not help them.
     pub fn behind(&self, table: Arc<[View]>, now: Duration) -> Option<Behind> {
         let mut state = self.state();
         let newest = position::committed(&table);
         let Covered { at_home, everywhere, .. } = state.covered(table);
         let covered = at_home.or(everywhere).ok()?;
         // This node may have seen entries in the log that the views do not know yet.
-        newest.into_iter().for_each(|newest| state.lag.saw(newest, now));
+        if let Some(newest) = newest {
+            state.lag.saw(newest, now);
+        }
         let behind = state.lag.behind(covered, now);
-        let blocked = behind.age > AGE_MAX && state.lag.stand_still(now);
-        Some(if blocked { state.lag.now(everywhere.unwrap_or(covered), now) } else { behind })
+        let blocked = behind.age > AGE_MAX && state.lag.is_stalled(now);
+        Some(if blocked {
+            state.lag.behind_without_rate(everywhere.unwrap_or(covered), now)
+        } else {
+            behind
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -118,7 +125,7 @@ impl Progress {
 }
 
 impl State {
-    /// Computed once for each table of views.
+    /// Returns the versions that the views cover. They are computed once for each table of views.
     fn covered(&mut self, table: Arc<[View]>) -> Covered {
         match &self.covered {
             Some(covered) if Arc::ptr_eq(&covered.table, &table) => covered.clone(),
@@ -130,11 +137,13 @@ impl State {
         }
     }
 
-    /// The version, or the one that was returned before if that is newer and still readable.
+    /// Returns `version`, or the version that was returned last if that is newer and still
+    /// readable. `newest` is the newest readable version.
     fn not_before(&mut self, version: Version, newest: Version) -> Version {
-        let before = self.given.filter(|given| given.epoch == version.epoch && *given <= newest);
+        let before =
+            self.last_returned.filter(|last| last.epoch == version.epoch && *last <= newest);
         let version = before.map_or(version, |before| before.max(version));
-        self.given = Some(version);
+        self.last_returned = Some(version);
         version
     }
 }

@@ -1,7 +1,7 @@
 //! Which version a position means now.
 
 use super::Versions;
-use super::tail_batcher::Latest;
+use super::tail_batcher::TailBatcher;
 use beam_fanout::position;
 use beam_fanout::position::Uncovered;
 use beam_remote::view::Views;
@@ -20,20 +20,21 @@ pub(super) const TAIL_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A call that waits for the log fails this long before its deadline, so that the client still
 /// receives the reason. For a short call it is a tenth of the time left.
-const REASON_BEFORE: Duration = Duration::from_millis(100);
+const REPLY_MARGIN: Duration = Duration::from_millis(100);
 
 /// How long to wait until the views know of a version, before the log is asked for its end. This
 /// saves a client that reads its own last write a round trip to the leader: the views are about to
 /// learn of it.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 
-/// When a call that waits for the log gives up, so that its caller still receives the reason.
-pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
+/// Returns the time, shortly before `deadline`, at which a step must give up so that the caller
+/// still receives its error.
+pub(crate) fn give_up_at(now: Instant, deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(now);
-    now + (left - REASON_BEFORE.min(left / 10))
+    now + (left - REPLY_MARGIN.min(left / 10))
 }
 
-/// Decides whether the end of a log that is behind may be used.
+/// Decides whether the tail of a fenced cluster or of a standby may be used.
 type Check = fn(&Behind) -> Result<(), CallError>;
 
 fn checked(
@@ -44,7 +45,8 @@ fn checked(
 }
 
 impl Versions {
-    /// The version to read. The number of calls that wait for it is bounded.
+    /// Returns the version that a position means now. Fails with `Overloaded` if the call must wait
+    /// and too many others wait for their versions.
     pub(crate) async fn resolve(
         &self,
         position: Position,
@@ -67,19 +69,20 @@ impl Versions {
             Position::Recent => self.recent(deadline).await,
             Position::AtLeast(least) => {
                 let recent = self.recent(deadline).await?;
-                let least = self.current(least, deadline).await?;
+                let least = self.in_current_epoch(least, deadline).await?;
                 let reached = recent.epoch == least.epoch && recent.index >= least.index;
                 if reached { Ok(recent) } else { self.existing(least, deadline).await }
             }
             Position::Exact(exact) => {
-                let exact = self.current(exact, deadline).await?;
+                let exact = self.in_current_epoch(exact, deadline).await?;
                 self.existing(exact, deadline).await
             }
         }
     }
 
-    /// As [`Versions::resolve`], for a caller that decides what to write. An update that finds
-    /// nothing to change gets no verdict, so an older version would lose it.
+    /// Resolves a position for a caller that decides what to write, so a quorum confirms `Latest`.
+    /// An update that finds nothing to change gets no verdict, so at an older version it would be
+    /// lost.
     pub(crate) async fn resolve_confirmed(
         &self,
         position: Position,
@@ -88,7 +91,8 @@ impl Versions {
         self.resolve_checked(position, Behind::check_latest, deadline).await
     }
 
-    /// The same, with the errors of [`Versions::latest_for_update`].
+    /// Resolves a position for an update. A quorum confirms `Latest`, and a fenced cluster or a
+    /// stopped standby refuses it with the error that the commit would get.
     pub(crate) async fn resolve_for_update(
         &self,
         position: Position,
@@ -110,9 +114,9 @@ impl Versions {
         checked(Box::pin(self.ask_log(&self.confirmed, deadline)).await?, check)
     }
 
-    /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a
-    /// choice, it takes the newest version that this node has heard of, even if views have yet to
-    /// apply it: waiting for them is cheaper than a conflict.
+    /// Resolves a position for the reads of a transaction. Where the position leaves a choice, it
+    /// takes the newest version that this node has heard of, even if views have yet to apply it:
+    /// waiting for them is cheaper than a conflict.
     pub(crate) async fn resolve_snapshot(
         &self,
         position: Position,
@@ -128,7 +132,10 @@ impl Versions {
     /// A guess at the latest version that costs no call. None if the log has failed to report its
     /// end: a write is then better refused than appended with an unknown outcome.
     pub(crate) fn guess_latest(&self) -> Option<Version> {
-        let recent = self.recent_now().ok().filter(|_| !self.latest.has_failed())?;
+        let recent = self.recent_now().ok()?;
+        if self.latest.has_failed() {
+            return None;
+        }
         Some(self.newest_from(recent))
     }
 
@@ -157,13 +164,14 @@ impl Versions {
         }
     }
 
-    /// A version that includes everything that this log has acknowledged before, whatever the
-    /// clocks of the log nodes show.
+    /// Returns the tail of the log: a version that includes every acknowledged write. A quorum
+    /// confirms it, so it does not depend on the clocks of the log nodes.
     pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
         Ok(self.ask_log(&self.confirmed, deadline).await?.reply)
     }
 
-    /// The same, unless that is known to lack writes that are older than `age`.
+    /// Returns the confirmed tail of the log. Fails on a fenced cluster, and on a stopped standby
+    /// that may lack writes older than `age`.
     pub(crate) async fn tail_up_to(
         &self,
         age: Duration,
@@ -173,30 +181,31 @@ impl Versions {
         checked(self.ask_log(&self.confirmed, deadline).await?, check)
     }
 
-    /// The same for an update, which a fenced site or a stopped standby refuses as a write.
+    /// Returns the confirmed tail of the log for an update. A fenced cluster or a stopped standby
+    /// refuses with the error that a write would get.
     pub(crate) async fn latest_for_update(&self, deadline: Instant) -> Result<Version, CallError> {
         checked(self.ask_log(&self.confirmed, deadline).await?, Behind::check_update)
     }
 
-    /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a
-    /// little older.
+    /// Returns the tail of the log for a read. With `[log] local_reads`, a nearby log node answers
+    /// alone, and wrong clocks can make the version a little older.
     pub(crate) async fn latest(&self, deadline: Instant) -> Result<Version, CallError> {
         checked(self.ask_log(&self.latest, deadline).await?, Behind::check_latest)
     }
 
     pub(super) async fn ask_log(
         &self,
-        questions: &Latest,
+        batcher: &TailBatcher,
         deadline: Instant,
     ) -> Result<Tail, CallError> {
         self.check_views()?;
         let asked = self.moment();
-        let tail = questions.version(reason_by(self.env.now(), deadline)).await?;
+        let tail = batcher.version(give_up_at(self.env.now(), deadline)).await?;
         self.check_epoch(tail.reply)?;
         self.progress.log_ends_at(tail.reply, asked.uptime);
         match tail.notice {
-            None => self.ends().add(asked, tail.reply),
-            Some(_) => self.ends().forget(),
+            None => self.tail_cache().add(asked, tail.reply),
+            Some(_) => self.tail_cache().forget(),
         }
         self.saw_in_log(tail.reply);
         Ok(tail)
@@ -218,13 +227,14 @@ impl Versions {
         }
     }
 
-    /// Waits while `Recent` means an older version than this one, which is in the log.
+    /// Waits until `Recent` no longer means an older version than `version`, which must be in the
+    /// log.
     pub(crate) async fn wait_until_recent(
         &self,
         version: Version,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let give_up = reason_by(self.env.now(), deadline);
+        let give_up = give_up_at(self.env.now(), deadline);
         loop {
             let changed = self.views.changed();
             if !self.recent_now().is_ok_and(|recent| recent < version) {
@@ -255,13 +265,14 @@ impl Versions {
         Err(CallError::later(Code::Unavailable, 500, message))
     }
 
-    /// As [`Versions::recent`], without waiting.
+    /// Returns the version that `Recent` means now, or fails at once if the views do not cover
+    /// every range.
     pub(crate) fn recent_now(&self) -> Result<Version, Uncovered> {
         self.progress.recent(self.views.table(), self.uptime())
     }
 
-    /// The version, if it exists. Views wait for versions that they have not applied yet, so they
-    /// must not be asked for one that will never exist.
+    /// Returns `wanted` if the log has reached it, and fails otherwise. Views wait for versions
+    /// that they have not applied yet, so they must not be asked for one that will never exist.
     pub(crate) async fn existing(
         &self,
         wanted: Version,
@@ -291,12 +302,12 @@ impl Versions {
         Ok(wanted)
     }
 
-    /// The log has reached a version.
+    /// Notes that the log has reached the version `end`.
     pub(crate) fn saw_in_log(&self, end: Version) {
         self.progress.saw_in_log(end, self.uptime());
     }
 
-    /// Since the start of the node.
+    /// The time since the node started.
     pub(super) fn uptime(&self) -> Duration {
         self.env.now() - self.started
     }
@@ -317,9 +328,9 @@ mod tests {
         SimWorld::run(1, |world| async move {
             let (ms, now) = (Duration::from_millis, world.env("api").now());
             for (limit, waits) in [(6000, 5900), (1000, 900), (300, 270), (0, 0)] {
-                assert_eq!(reason_by(now, now + ms(limit)), now + ms(waits), "of {limit} ms");
+                assert_eq!(give_up_at(now, now + ms(limit)), now + ms(waits), "of {limit} ms");
             }
-            assert_eq!(reason_by(now + ms(5), now), now + ms(5), "the deadline has passed");
+            assert_eq!(give_up_at(now + ms(5), now), now + ms(5), "the deadline has passed");
         });
     }
 }

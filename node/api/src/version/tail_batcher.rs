@@ -1,13 +1,13 @@
-//! The newest version, for many readers at once: one question to the log serves all of them.
+//! Batches the requests for the tail of the log, so that one request serves many readers.
 //!
-//! A reader may use only an answer to a question that was sent after the reader came: an older
-//! answer may lack what was acknowledged in between. So readers gather for the next question, and
-//! never join one that is under way. The next question is sent as soon as the one before is
-//! answered, and a few milliseconds after it at the latest: one that waits for a lost leader delays
-//! no later reader.
+//! A reader may use only the answer to a request that was sent after the reader came: an older
+//! answer may lack what was acknowledged in between. So readers gather for the next request, and
+//! never join one that is in flight. The next request is sent as soon as the previous one is
+//! answered, and at most a few milliseconds after the previous one was sent. So a request that
+//! waits for a lost leader delays no later reader.
 //!
-//! That is why this is no `watch` channel with the newest version: readers must wait for a question
-//! that began after them, and several are under way at once.
+//! A `watch` channel with the newest version would not do: readers must wait for a request that
+//! began after them, and several requests are in flight at once.
 
 use beam_wire::env::Env;
 use beam_wire::message::age::Tail;
@@ -19,40 +19,40 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The longest time between the starts of two questions. An answer takes a round trip between
+/// The longest time between the starts of two requests. An answer takes a round trip between
 /// datacenters, tens of milliseconds, so 5 ms more are not noticed. A log that is so far away gets
-/// at most 200 questions a second.
-const EVERY: Duration = Duration::from_millis(5);
+/// at most 200 requests a second.
+const SEND_WITHIN: Duration = Duration::from_millis(5);
 
 /// Asks the log where it ends.
 type Ask = dyn Fn() -> BoxFuture<'static, Result<Tail, CallError>> + Send + Sync;
 
-/// Shares questions about the end of the log.
-pub struct Latest {
+/// Lets concurrent readers use one request for the tail of the log.
+pub struct TailBatcher {
     env: Env,
     ask: Arc<Ask>,
     state: Arc<Mutex<State>>,
-    /// Why the last question that has ended failed, if it did.
+    /// The error of the last request that has ended, if it failed.
     error: Arc<Mutex<Option<CallError>>>,
 }
 
 #[derive(Default)]
 struct State {
-    /// The question that is not sent yet, if a reader waits for one.
+    /// The request that is not sent yet, if a reader waits for one.
     next: Option<Shared<BoxFuture<'static, Result<Tail, CallError>>>>,
-    /// The newest question, for as long as a reader waits for it.
+    /// The newest request, for as long as a reader waits for it.
     last: Option<WeakShared<BoxFuture<'static, Result<Tail, CallError>>>>,
     last_sent: Option<Instant>,
 }
 
-impl Latest {
+impl TailBatcher {
     /// `ask` returns the end of the log, including everything that was acknowledged before it was
     /// called.
     pub fn new(
         env: &Env,
         ask: impl Fn() -> BoxFuture<'static, Result<Tail, CallError>> + Send + Sync + 'static,
-    ) -> Latest {
-        Latest {
+    ) -> TailBatcher {
+        TailBatcher {
             env: env.clone(),
             ask: Arc::new(ask),
             state: Arc::default(),
@@ -60,8 +60,9 @@ impl Latest {
         }
     }
 
-    /// Lets the questions of both count as the last one.
-    pub fn sharing_errors_with(mut self, other: &Latest) -> Latest {
+    /// Makes this batcher and `other` record their last error together, so that each reports a
+    /// failure of the other.
+    pub fn sharing_errors_with(mut self, other: &TailBatcher) -> TailBatcher {
         self.error = other.error.clone();
         self
     }
@@ -72,13 +73,13 @@ impl Latest {
         self.env.timeout_at(deadline, next).await.unwrap_or_else(|_| Err(self.timed_out()))
     }
 
-    /// Whether the last question that has ended has failed.
+    /// Whether the last request that has ended has failed.
     pub fn has_failed(&self) -> bool {
         lock(&self.error).is_some()
     }
 
     /// A reader's deadline may pass before the log reports what is wrong. Then the error of the
-    /// last question explains the delay.
+    /// last request explains the delay.
     fn timed_out(&self) -> CallError {
         let message = "the log did not report its newest version before the deadline";
         match &*lock(&self.error) {
@@ -92,23 +93,26 @@ impl Latest {
         }
     }
 
-    /// The question that is sent next.
+    /// Returns the request that is sent next, and creates it if no reader waits yet.
     fn join(&self) -> Shared<BoxFuture<'static, Result<Tail, CallError>>> {
         let mut state = lock(&self.state);
         if let Some(next) = &state.next {
             return next.clone();
         }
-        let send_at = state.last_sent.map_or(self.env.now(), |last| last + EVERY);
-        let (env, ask, shared, error) =
-            (self.env.clone(), self.ask.clone(), self.state.clone(), self.error.clone());
-        let before = state.last.take().and_then(|last| last.upgrade());
+        let send_at = state.last_sent.map_or(self.env.now(), |last| last + SEND_WITHIN);
+        let env = self.env.clone();
+        let ask = self.ask.clone();
+        let shared = self.state.clone();
+        let error = self.error.clone();
+        let previous = state.last.take().and_then(|last| last.upgrade());
         let next = async move {
-            if let Some(before) = before {
-                // Its readers get its answer. This one only waits for it.
-                drop(env.timeout_at(send_at, before).await);
+            if let Some(previous) = previous {
+                // The answer of the previous request is for its own readers. Only its end matters
+                // here.
+                drop(env.timeout_at(send_at, previous).await);
             }
             {
-                // From here on, readers join the next question.
+                // From here on, new readers join the next request.
                 let mut state = lock(&shared);
                 if !is_planted(Bug::ReadIndexReused) {
                     state.next = None;
@@ -129,9 +133,9 @@ impl Latest {
     }
 }
 
-/// A question that was never sent and the state refer to each other. It would keep the node's
-/// socket open.
-impl Drop for Latest {
+/// Breaks the reference cycle between the state and a request that was never sent. The cycle would
+/// keep the node's socket open.
+impl Drop for TailBatcher {
     fn drop(&mut self) {
         let _unsent = lock(&self.state).next.take();
     }
@@ -154,11 +158,11 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    /// A log whose end is the number of milliseconds from the start to the question.
-    fn log(env: &Env) -> (Latest, Arc<AtomicU64>) {
-        let (started, questions) = (env.now(), Arc::new(AtomicU64::new(0)));
-        let (counted, clock) = (questions.clone(), env.clone());
-        let latest = Latest::new(env, move || {
+    /// A log whose end is the number of milliseconds from the start to the request.
+    fn log(env: &Env) -> (TailBatcher, Arc<AtomicU64>) {
+        let (started, requests) = (env.now(), Arc::new(AtomicU64::new(0)));
+        let (counted, clock) = (requests.clone(), env.clone());
+        let latest = TailBatcher::new(env, move || {
             counted.fetch_add(1, Ordering::Relaxed);
             let index = LogIndex((clock.now() - started).as_millis() as u64);
             let env = clock.clone();
@@ -167,11 +171,11 @@ mod tests {
                 Ok(Tail { reply: Version { epoch: Epoch(1), index }, notice: None })
             })
         });
-        (latest, questions)
+        (latest, requests)
     }
 
     #[test]
-    fn a_question_that_was_never_sent_keeps_nothing_alive() {
+    fn a_request_that_was_never_sent_keeps_nothing_alive() {
         SimWorld::run(1, |world| async move {
             let (latest, _) = log(&world.env("api"));
             let connections = Arc::downgrade(&latest.ask);
@@ -182,10 +186,10 @@ mod tests {
     }
 
     #[test]
-    fn no_reader_receives_an_answer_to_an_older_question() {
+    fn no_reader_receives_an_answer_to_an_older_request() {
         SimWorld::run(1, |world| async move {
             let env = world.env("api");
-            let (latest, questions) = log(&env);
+            let (latest, requests) = log(&env);
             let started = env.now();
             let ask = |at: u64| {
                 let (env, latest) = (&env, &latest);
@@ -195,7 +199,7 @@ mod tests {
                     (at, found, (env.now() - started).as_millis() as u64)
                 }
             };
-            // The first question is sent at once. Readers that come while it is under way share the
+            // The first request is sent at once. Readers that come while it is in flight share the
             // next.
             let answers = futures::future::join_all([0, 1, 2, 4, 30, 30, 31, 500].map(ask)).await;
             for (asked, found, answered) in &answers {
@@ -208,7 +212,7 @@ mod tests {
                 (0, true, true),
                 "{answers:?}"
             );
-            assert_eq!(questions.load(Ordering::Relaxed), 5, "{answers:?}");
+            assert_eq!(requests.load(Ordering::Relaxed), 5, "{answers:?}");
         });
     }
 
@@ -216,7 +220,7 @@ mod tests {
     fn readers_wait_no_longer_than_a_near_log_takes() {
         SimWorld::run(1, |world| async move {
             let (env, clock) = (world.env("api"), world.env("api"));
-            let latest = Latest::new(&env, move || {
+            let latest = TailBatcher::new(&env, move || {
                 let env = clock.clone();
                 Box::pin(async move {
                     env.sleep(ms(1)).await;
@@ -238,12 +242,12 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_leaves_cancels_no_question_of_others() {
+    fn a_reader_that_leaves_cancels_no_request_of_others() {
         SimWorld::run(2, |world| async move {
             let env = world.env("api");
-            let (latest, questions) = log(&env);
+            let (latest, requests) = log(&env);
             let first = latest.version(env.now() + ms(1000));
-            // Both wait for the second question; the reader that came first leaves before it is
+            // Both wait for the second request; the reader that came first leaves before it is
             // sent.
             let short = async {
                 env.sleep(ms(1)).await;
@@ -255,7 +259,7 @@ mod tests {
             };
             let (first, left, found) = futures::join!(first, short, long);
             assert!(first.is_ok() && left && found.is_ok());
-            assert_eq!(questions.load(Ordering::Relaxed), 2);
+            assert_eq!(requests.load(Ordering::Relaxed), 2);
             // A reader waits no longer than until its own deadline.
             let error = latest.version(env.now() + ms(10)).await.unwrap_err();
             assert_eq!((error.code, error.is_retryable()), (Code::Deadline, true));
@@ -268,7 +272,7 @@ mod tests {
             let env = world.env("api");
             let (clock, down) = (env.clone(), Arc::new(AtomicU64::new(1)));
             let is_down = down.clone();
-            let latest = Latest::new(&env, move || {
+            let latest = TailBatcher::new(&env, move || {
                 let (env, down) = (clock.clone(), is_down.load(Ordering::Relaxed) == 1);
                 Box::pin(async move {
                     env.sleep(ROUND_TRIP).await;

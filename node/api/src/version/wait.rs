@@ -3,7 +3,7 @@
 
 use super::Versions;
 use super::lag::AGE_MAX;
-use crate::admit::{Admitted, Ahead};
+use crate::admit::{Admitted, AheadPermit};
 use beam_remote::view::Views;
 use beam_wire::{CallError, Code, Name, Version};
 use std::time::Duration;
@@ -13,21 +13,21 @@ use tokio::time::Instant;
 const SOON: Duration = Duration::from_millis(100);
 
 /// The time between two checks of the views' progress.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 
 impl Versions {
-    /// Waits for a slot to read a version, within the share of a tenant.
+    /// Waits for a slot to read a version, within the tenant's quota of slots.
     pub(crate) async fn admit_for(
         &self,
         version: Version,
         tenant: Option<&Name>,
         deadline: Instant,
     ) -> Result<Admitted<'_>, CallError> {
-        let share = match tenant {
-            Some(tenant) => Some(self.admission.share(tenant, deadline).await?),
+        let tenant_permit = match tenant {
+            Some(tenant) => Some(self.admission.tenant_permit(tenant, deadline).await?),
             None => None,
         };
-        Ok(self.admit(version, deadline).await?.counted_as(share))
+        Ok(self.admit(version, deadline).await?.with_tenant_permit(tenant_permit))
     }
 
     /// Waits for a slot to read a version. Queries of a version that the views have yet to apply
@@ -44,14 +44,14 @@ impl Versions {
         self.admission.query(ahead, deadline).await
     }
 
-    /// Waits until every range has a view that has applied the version. Returns earlier if a slot
-    /// for such queries is free, and the views will have the version soon or this has waited for
-    /// [`AGE_MAX`]: some views may make no progress, and not every query needs them.
+    /// Waits until every range has a view that has applied the version. Returns earlier, with a
+    /// permit, if one is free and either the views will have the version soon or the call has
+    /// waited for [`AGE_MAX`]: some views may make no progress, and not every query needs them.
     async fn wait_for_views(
         &self,
         version: Version,
         deadline: Instant,
-    ) -> Result<Option<Ahead<'_>>, CallError> {
+    ) -> Result<Option<AheadPermit<'_>>, CallError> {
         let patient_until = self.env.now() + AGE_MAX;
         while let Some(lacked_for) = self.lacked_for(version) {
             let now = self.env.now();
@@ -65,7 +65,7 @@ impl Versions {
                     format!("the views have not applied version {version} before the deadline");
                 return Err(CallError::later(Code::Deadline, 500, message));
             }
-            self.env.sleep_until((now + LOOK_EVERY).min(deadline)).await;
+            self.env.sleep_until((now + POLL_EVERY).min(deadline)).await;
         }
         Ok(None)
     }

@@ -1,7 +1,7 @@
 //! The changes of a large transaction, or of one that clears graphs.
 //!
-//! They may be any number, so they are never in memory all at once. Views know which facts an entry
-//! has deleted and inserted, and list them page by page.
+//! There may be any number of changes, so they are never in memory all at once. Views know which
+//! facts an entry has deleted and inserted, and list them page by page.
 
 use super::filter::Filter;
 use super::{STEP_TIMEOUT, Watcher, Watches};
@@ -71,7 +71,8 @@ impl Watches {
         pages.map_ok(|page| page.iter().map(|change| change.fact).collect()).boxed()
     }
 
-    /// Sends the wanted ones of some facts as changes of a version. Returns whether there were any.
+    /// Sends the facts of `pages` that pass the filter, as changes of the version `at`. Returns
+    /// whether there were any.
     pub(super) async fn send_pages(
         &self,
         watcher: &mut Watcher<'_>,
@@ -90,8 +91,8 @@ impl Watches {
     }
 }
 
-/// The wanted named graphs in which alone a transaction can have deleted facts, if its last entry
-/// shows them.
+/// The wanted graphs in which a transaction can have deleted facts, if it deletes only by clearing
+/// named graphs. Returns none if it may delete in any graph.
 fn graphs_of_deletes(bulk: &Bulk, filter: &Filter) -> Option<Vec<GraphChoice>> {
     let named = |graphs: &GraphPattern| {
         if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None }
@@ -107,7 +108,7 @@ fn graphs_of_deletes(bulk: &Bulk, filter: &Filter) -> Option<Vec<GraphChoice>> {
     })
 }
 
-/// Returns whether there was a batch.
+/// Sends batches as changes of the version `at`. Returns whether there was a batch.
 async fn send_batches(
     watcher: &mut Watcher<'_>,
     at: Version,

@@ -29,7 +29,8 @@ impl Watches {
         watcher.send(at, Vec::new()).await
     }
 
-    /// A few named graphs are read by their index. Otherwise, all facts are copied.
+    /// Streams the facts of a version. A few named graphs are read by their index. Otherwise, all
+    /// facts are copied.
     fn facts<'a>(&'a self, filter: &Filter, at: Version, tally: &'a Tally) -> FactPages<'a> {
         let fanout = &self.sources.fanout;
         let wanted = |graphs| Wanted { at, graphs, idle: STEP_TIMEOUT };
@@ -73,8 +74,8 @@ impl Watches {
         watcher.send(until.version, Vec::new()).await
     }
 
-    /// The place of the latest version. Fails if that is of another epoch than `from`, or no longer
-    /// has the database.
+    /// The place of the latest version. Fails if that version is of another epoch than `from`, or
+    /// no longer has the database.
     async fn latest_place(&self, from: Place) -> Result<Place, CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
         let latest = self.versions.resolve(Position::Latest, deadline).await?;

@@ -9,7 +9,7 @@ use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Fact, Term, TermId};
 use std::collections::BTreeSet;
 
-/// Up to so many graphs are read one by one. For more, one pass over all graphs takes fewer round
+/// Up to this many graphs are read one by one. For more, one pass over all graphs takes fewer round
 /// trips.
 const SEPARATE_GRAPHS_MAX: usize = 8;
 
@@ -36,7 +36,8 @@ impl Filter {
         Ok(Filter { graphs: options.graphs.as_ref().map(ids), only_data: options.only_data })
     }
 
-    /// The receipts of loads are only for the history, so no watcher gets them.
+    /// Whether the watcher gets a fact. The receipts of loads are only for the history, so no
+    /// watcher gets them.
     pub fn wants(&self, fact: &Fact) -> bool {
         self.wants_graph(&fact.graph) && !LoadReceipt::is_one(fact)
     }
@@ -52,7 +53,7 @@ impl Filter {
         Some(graphs.iter().copied().filter(|graph| self.wants_graph(graph)).collect())
     }
 
-    /// What to ask views for. It covers each wanted graph once, and may cover others.
+    /// The graphs to ask the views for. They cover each wanted graph once, and may cover others.
     pub fn choices(&self) -> Vec<GraphChoice> {
         match self.few_graphs() {
             Some(graphs) => graphs.into_iter().map(GraphChoice::Only).collect(),

@@ -18,16 +18,16 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 /// Changes in one reply, in bytes: well below the limit of a frame.
 const REPLY_BYTES: usize = 128 << 10;
 
-/// See the top of this file.
+/// Sends changes and heartbeats to one client of the change feed, and tracks its place.
 pub(super) struct Watcher<'a> {
     env: &'a Env,
     call: Handle<WatchRequest>,
     /// All changes up to here were sent.
     pub reached: Place,
-    /// The entries after it that were read from the log.
+    /// The places of the entries after `reached` that were read from the log.
     pub ahead: VecDeque<Place>,
     sent_at: Instant,
-    /// The entry that the watcher waits for, until it is passed.
+    /// The client has asked to be notified as soon as the feed passes this entry; none after that.
     reports_at: Option<LogIndex>,
 }
 
@@ -50,8 +50,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Everything up to here is sent. Each heartbeat reports that to the watcher, also on a busy
-    /// log.
+    /// Notes that all changes up to `index` were sent. Reports that to the client if it waits for
+    /// this entry, or if a heartbeat is due, so that heartbeats also go out on a busy log.
     pub async fn passed(&mut self, index: LogIndex) -> Result<(), CallError> {
         self.reach(index);
         let is_awaited = self.reports_at.take_if(|awaited| *awaited <= index).is_some();
@@ -93,7 +93,8 @@ impl<'a> Watcher<'a> {
         version: Version,
         changes: impl IntoIterator<Item = FactChange>,
     ) -> Result<Vec<FactChange>, CallError> {
-        let (mut part, mut bytes) = (Vec::new(), 0);
+        let mut part = Vec::new();
+        let mut bytes = 0;
         for change in changes {
             let more = Builder::bytes_of(&change.fact, change.graph.as_ref());
             if bytes + more > REPLY_BYTES && !part.is_empty() {

@@ -5,14 +5,14 @@
 //! other. Api nodes recognise it by its read set, and do not count it as a
 //! [commit](super::committed).
 
-use super::{AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes};
+use super::{AwaitVerdict, Plan, PlannedWrite, Replan, Route, Sender, WriteOptions, Writes};
 use beam_wire::command::{AccessPath, Builder, Bulk, Transact};
 use beam_wire::{CallError, Epoch, Term, TermId, TransactionId, Version};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-/// No fact has a literal as its subject, so no write conflicts with this read, and no query makes
-/// it.
+/// The read that marks an abort. No fact has a literal as its subject, so no write conflicts with
+/// this read, and no query makes it.
 fn abort_read() -> u64 {
     let literal =
         Term::Literal { lexical: "abort".into(), datatype: "urn:beam:transaction".into() };
@@ -35,9 +35,13 @@ impl Writes {
         sender: &Sender,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let order =
-            Order { sender, wait: AwaitVerdict::Always, replan: Replan::UntilDeadline, deadline };
-        self.commit(&mut Abort { writes: self, id, epoch, deadline }, order).await.map(drop)
+        let options = WriteOptions {
+            sender,
+            wait: AwaitVerdict::Always,
+            replan: Replan::UntilDeadline,
+            deadline,
+        };
+        self.commit(&mut Abort { writes: self, id, epoch, deadline }, options).await.map(drop)
     }
 }
 
@@ -51,7 +55,8 @@ struct Abort<'a> {
 impl Route for Abort<'_> {
     fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>> {
         Box::pin(async move {
-            // A clear conflicts with every read before it.
+            // The abort reads the newest version, because any clear after its read index would
+            // conflict with it.
             let Version { epoch, index } = self.writes.newest_in(self.epoch, self.deadline).await?;
             let transact = Builder::new().build(epoch, self.id, index, vec![abort_read()]);
             PlannedWrite::new(Bulk { transact, clears: Vec::new(), parts: Vec::new() })

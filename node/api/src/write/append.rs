@@ -3,7 +3,7 @@
 use super::Writes;
 use super::verdict::{judge, verdict, wrong_epoch};
 use crate::space::Admitted;
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use beam_wire::command::{Builder, Command, FactRef, Verdict};
 use beam_wire::database::bare;
 use beam_wire::env::Size;
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 /// this time. A large entry waits longer while the log works.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// How long a part of a large transaction waits for the views.
+/// The longest time for which the writer of a part waits until a view has reached that part.
 const PART_PACED_MAX: Duration = Duration::from_secs(5);
 
 /// Whether the writer waits until a view has judged its entry.
@@ -37,12 +37,13 @@ impl AwaitVerdict {
 /// What the verdict on an entry depends on, besides its id and its epoch.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum DependsOn {
-    /// The entry is a part, of which any copy will do.
+    /// The entry is a part. Duplicates of a part are harmless, so the writer may use any copy.
     Nothing,
     /// The entry has read nothing. It commits unless the shapes have changed after
-    /// `shapes_known_through`, or its database was dropped since. Both take a marked entry.
+    /// `shapes_known_through`, or its database was dropped since. Either change is a marked entry,
+    /// which the log reports with each append.
     Shapes { read_index: LogIndex, shapes_known_through: LogIndex },
-    /// Only views know what its reads or its parts lead to.
+    /// The entry has reads or parts, so only views can find its verdict.
     Views,
 }
 
@@ -96,14 +97,16 @@ struct Appended {
     index: LogIndex,
     /// The entry was sent to the log more than once.
     is_resent: bool,
-    /// The last entry before it that may have changed the shapes of any database, or dropped one.
+    /// The last earlier entry that may have changed the shapes of any database, or dropped a
+    /// database.
     newest_mark: LogIndex,
-    /// Views know ids for so many entries.
+    /// The verdict window: views remember the ids of this many entries.
     window: u64,
 }
 
 impl Writes {
-    /// The version of the entry, and its verdict; none if it is certainly committed.
+    /// Appends an entry, and returns its version and its verdict. The verdict is none if the entry
+    /// is certain to commit and no view was asked.
     pub(super) async fn append(
         &self,
         entry: Outgoing,
@@ -120,7 +123,7 @@ impl Writes {
             return Err(CallError::never(Code::TooLarge, message));
         }
 
-        let until = reason_by(self.env.now(), deadline);
+        let until = give_up_at(self.env.now(), deadline);
         let is_large = self.env.sizes().is_reached(Size::BulkEntryBytes, bytes);
         let admitted = self.admit(&body, growth, is_large, until).await?;
         let now = self.env.now();
@@ -137,7 +140,9 @@ impl Writes {
             }
         };
         let version = receipt.version;
-        admitted.into_iter().flatten().for_each(|admitted| admitted.appended_at(version.index));
+        for admitted in admitted.into_iter().flatten() {
+            admitted.appended_at(version.index);
+        }
         self.versions.saw_in_log(version);
         if version.epoch != epoch {
             // Every view rejects a transaction of an older epoch.
@@ -176,7 +181,8 @@ impl Writes {
         Ok((version, Some(verdict)))
     }
 
-    /// Admits an entry. One that inserts no facts needs no room.
+    /// Reserves room for an entry in the quota and on the disks. Returns none for an entry that
+    /// needs no room.
     pub(super) async fn admit(
         &self,
         body: &Bytes,
@@ -192,8 +198,8 @@ impl Writes {
         Ok(Some([in_quota, self.shared.space.admit(bytes, deadline).await?]))
     }
 
-    /// Fails with `NoDatabase` if an entry was refused, and its database is dropped. No verdict has
-    /// a reason of its own for that.
+    /// Fails with `NoDatabase` if views have refused an entry and its database is dropped. Verdicts
+    /// have no separate reason for a dropped database.
     async fn check_database(
         &self,
         at: Version,
@@ -232,8 +238,8 @@ impl Writes {
             )
             .await?
         {
-            // A part of a committed transaction keeps its own index. The last entry is then found
-            // to be the duplicate.
+            // The transaction of this part is already committed. The part keeps its own index, and
+            // the entry that commits it will be judged a duplicate.
             (version, Some(Verdict::Duplicate { .. })) => Ok((version, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, Some(verdict))),
             (version, None) => {
@@ -247,7 +253,7 @@ impl Writes {
     /// entries. The part is in the log in any case, so its writer goes on if no view answers.
     async fn pace_part(&self, part: Version, deadline: Instant) -> Result<(), CallError> {
         let now = self.env.now();
-        let until = reason_by(now, deadline).min(now + PART_PACED_MAX);
+        let until = give_up_at(now, deadline).min(now + PART_PACED_MAX);
         match verdict(&self.sources.fanout, part, until).await {
             Ok(verdict) => self.check_database(part, verdict, deadline).await,
             Err(why) => {
@@ -258,8 +264,8 @@ impl Writes {
     }
 }
 
-/// Whether every view will commit an entry. A client that sends it again must ask for the verdict
-/// to learn where.
+/// Whether every view is certain to commit an entry, so that no verdict is needed. A client that
+/// sends a transaction again must ask for the verdict, to learn which copy was committed.
 fn is_certain(id: TransactionId, depends_on: DependsOn, appended: Appended) -> bool {
     let Appended { index, is_resent, newest_mark, window } = appended;
     let is_id_valid = id.born < index && index.0 - id.born.0 <= window;

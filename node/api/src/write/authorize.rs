@@ -1,5 +1,5 @@
-//! The stage that decides who may write the settings and the shapes. Nothing is inserted under
-//! the names of the union and of the default graph.
+//! The stage that decides who may write the settings and the shapes. It also refuses inserts into
+//! the reserved IRIs of the union graph and of the default graph.
 
 use super::settings::check_settings;
 use super::verdict::too_large;
@@ -37,8 +37,8 @@ impl SettingsWrite {
     }
 
     pub(crate) fn of_part(part: &Part) -> Result<SettingsWrite, CallError> {
-        // The node that commits its transaction would not know that the shapes change, because it
-        // reads only pieces back.
+        // The node that commits the transaction would not know that the shapes change, because it
+        // reads back only the parts that came in pieces.
         if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
             let message = "shapes above 1 MB need a newer client: upgrade it, or use a SPARQL \
                            update. Nothing was changed";
@@ -59,8 +59,8 @@ impl SettingsWrite {
         Ok(of_clears.max(SettingsWrite::of_transact(&bulk.transact)?))
     }
 
-    /// The write of the part that these bytes of pieces are. If they are none, views reject their
-    /// transaction.
+    /// Classifies the part that the joined bytes of some pieces encode. Other bytes count as no
+    /// change of the settings, because views reject their transaction.
     pub(crate) fn of_joined(bytes: &[u8]) -> Result<SettingsWrite, CallError> {
         match Command::decode(bytes) {
             Ok(_) if Envelope::is_on(bytes) => Err(own_envelope()),
@@ -79,7 +79,9 @@ impl SettingsWrite {
         }
     }
 
-    /// The table of terms goes on with the ids in `known`. Receipts are no settings.
+    /// Classifies some deletes and inserts, and refuses inserts into graphs that cannot be written.
+    /// The facts index a table that has `terms` and then `known`. Receipts do not count as
+    /// settings.
     fn of(
         terms: &[Term],
         known: &[TermId],
@@ -123,7 +125,7 @@ pub(crate) fn own_envelope() -> CallError {
     )
 }
 
-/// The number of an IRI in a table of terms.
+/// The index of an IRI in a table that has `terms` and then `known`.
 fn position(terms: &[Term], known: &[TermId], name: &str, id: TermId) -> Option<u32> {
     let with_text = terms.iter().position(|term| matches!(term, Term::Iri(iri) if iri == name));
     with_text
@@ -150,8 +152,8 @@ pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]
 }
 
 impl Writes {
-    /// Notes what those parts of a transaction write that came in pieces. These could not be
-    /// checked one by one, so they are read from the log now.
+    /// Adds to `planned` the growth, the settings and the shapes of the parts that came in pieces.
+    /// A piece cannot be checked by itself, so these parts are read back from the log.
     pub(crate) async fn note_pieces(
         &self,
         planned: &mut PlannedWrite,

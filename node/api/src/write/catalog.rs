@@ -1,8 +1,9 @@
 //! Creates and drops databases. Each takes one entry: an empty transaction in an envelope.
 //!
-//! The latest catalog explains a refusal before anything is appended. Views decide: if the catalog
-//! has changed meanwhile, they reject the entry, and the catalog is read again. A drop does not
-//! wait for views that lag, because it may be what relieves them.
+//! A change is first checked against the latest catalog, so that a refusal has a clear reason and
+//! appends nothing. But the views decide: if the catalog has changed meanwhile, they reject the
+//! entry, and the catalog is read again. A drop does not wait for views that lag, because the drop
+//! may relieve them.
 
 use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::verdict::judge;
@@ -13,7 +14,8 @@ use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange};
 use beam_wire::{CallError, Code, DatabaseId, LogIndex, Version};
 use tokio::time::Instant;
 
-/// Each further attempt needs another change of the same database within one round trip to the log.
+/// An attempt fails only if the same database is changed again within one round trip to the log, so
+/// a few attempts are enough.
 const ATTEMPTS_MAX: usize = 5;
 
 impl Writes {
@@ -34,7 +36,8 @@ impl Writes {
         for attempt in 0..ATTEMPTS_MAX {
             let at = self.versions.tail(deadline).await?;
             self.format.check_has_databases(at.epoch).await?;
-            // Only a rejection makes it worth counting all databases.
+            // The whole catalog is needed only to count the databases, which is worth it only after
+            // a rejection.
             let only = (attempt == 0).then(|| request.name.clone());
             let catalog = self.sources.fanout.databases(at, only, deadline).await?.catalog;
             let envelope =
@@ -79,7 +82,8 @@ impl Writes {
         Err(CallError::later(Code::Conflict, 100, message))
     }
 
-    /// The index at which an earlier copy of a request has made its change.
+    /// The index at which an earlier copy of this request has made its change, if there was such a
+    /// copy.
     async fn earlier_change(
         &self,
         request: &ApiChangeDatabase,
@@ -91,10 +95,10 @@ impl Writes {
             DatabaseChange::Create => Some(entry.created),
             DatabaseChange::Drop => entry.dropped,
         };
-        let may_be_its = |entry: &&Database| {
+        let may_be_this_change = |entry: &&Database| {
             entry.name == request.name && changed_at(entry) > Some(request.id.born)
         };
-        let candidates = Vec::from_iter(catalog.all().filter(may_be_its));
+        let candidates = Vec::from_iter(catalog.all().filter(may_be_this_change));
         if candidates.is_empty() {
             return Ok(None);
         }

@@ -19,17 +19,20 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs that are only cleared are expanded up to [`Size::EntryFacts`]. Those that are replaced or
-/// validated may be so many times as large, which takes 18 MB: most of their facts may stay, and a
-/// full validation would cost more.
+/// The clear of a graph is expanded if the graph has at most [`Size::EntryFacts`] facts. If the
+/// write replaces the graph or is validated, the limit is this many times higher, which takes 18
+/// MB: most facts may stay, and a full validation would cost more.
 const REPLACED_FACTOR: usize = 16;
-/// More parts are not read back from the log. They have far more facts than an expanded graph.
+/// A write with more parts is not expanded, so its parts are not read back from the log. They have
+/// far more facts than an expanded graph.
 const PARTS_MAX: usize = 64;
-/// Without shapes, slower views are not waited for: a clear by name needs none of them.
+/// How long the expansion of a write without validation may wait for views. A clear by name needs
+/// no view.
 const EXPANDED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Writes {
-    /// Returns whether it has changed the draft. Either way, the draft has the same effect.
+    /// Replaces the clears of a draft by the deletes and inserts that they amount to, if that is
+    /// cheap. Returns whether the draft was changed. Its effect is the same either way.
     pub(super) async fn expand_clears(
         &self,
         draft: &mut Draft,
@@ -70,8 +73,8 @@ impl Writes {
         Ok(false)
     }
 
-    /// The command without its clears. None if that is too much work, or if views will reject one
-    /// of its parts.
+    /// Returns a command with the effect of the draft, but without clears. Returns none if that is
+    /// too much work, or if views will reject one of the parts.
     async fn difference(
         &self,
         draft: &Draft,
@@ -147,7 +150,7 @@ fn single_graphs(clears: &[GraphPattern]) -> Option<BTreeSet<TermId>> {
     clears.iter().map(single).collect()
 }
 
-/// `terms` belong to the first of the `ids`.
+/// Adds changes to the parts of a write. `terms` has the terms of the first `terms.len()` ids.
 async fn add_all(
     to: &mut Parts<'_>,
     changes: &[(Change, Fact)],
@@ -177,7 +180,8 @@ impl Stored<'_> {
         Stored { graphs, stays: vec![false; facts.len()], facts }
     }
 
-    /// The deletes and inserts of one entry that the difference needs.
+    /// Returns the deletes and inserts of one entry that are still needed without the clears, and
+    /// notes which stored facts the entry inserts again.
     fn effective(
         &mut self,
         ids: &[TermId],

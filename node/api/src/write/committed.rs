@@ -33,9 +33,9 @@ pub(super) fn limit() -> Limit {
 }
 
 impl Writes {
-    /// Where the transaction was committed, if it was, as of a version that includes everything
-    /// acknowledged before this call. Ids count for the name of a database, so a commit is also
-    /// found after a drop.
+    /// Returns the index at which a transaction was committed, if it was, as of a version that
+    /// includes everything acknowledged before this call. The search covers every database that has
+    /// had this name, so a commit is also found after a drop.
     pub(crate) async fn committed(
         &self,
         id: TransactionId,
@@ -60,7 +60,7 @@ impl Writes {
         Ok(CommittedReply { at, committed })
     }
 
-    /// The index at which an id was committed to one of some databases, up to a version.
+    /// The index at which `id` was committed to one of `databases`, up to the version `at`.
     pub(super) async fn search(
         &self,
         id: TransactionId,
@@ -133,7 +133,8 @@ impl Writes {
     }
 }
 
-/// Truncated entries cannot be searched.
+/// Turns the error of a truncated log into `OutcomeUnknown`, since truncated entries cannot be
+/// searched.
 fn truncated(error: CallError) -> CallError {
     match error.code {
         Code::Discarded => {

@@ -30,7 +30,7 @@ pub(crate) enum Replan {
     UntilDeadline,
 }
 
-/// What an entry was.
+/// The kind of entry that an attempt has appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sent {
     /// The write, with only the reads of its route.
@@ -64,10 +64,10 @@ pub(super) enum Next {
     Probe,
     /// Ask to go first, and then probe.
     GoFirst,
-    /// Only the probe's fence stood against it: run the stages at its version.
+    /// Only its fence kept the probe from committing: run the stages at the probe's version.
     Resume,
-    /// As `Resume`, after the write itself was fenced off, perhaps by another write's priority
-    /// entry.
+    /// Views have rejected the write at its fence, perhaps because of another write's priority
+    /// entry: yield to that write, and run the stages at the version of the rejected entry.
     Yield,
 }
 
@@ -81,7 +81,8 @@ pub(super) struct Attempts {
     may_replan: bool,
     conflicts: u32,
     went_first: u32,
-    /// The stages read the version of an entry of this write, against which only its fence stood.
+    /// The stages read at the version of an entry of this write that only its fence kept from
+    /// committing. A refusal at that version is final.
     is_confirmed: bool,
 }
 
@@ -133,7 +134,8 @@ impl Attempts {
         if self.may_replan { Next::Replan } else { Next::Finish }
     }
 
-    /// The conflict may be the route's or that of the stages.
+    /// Decides after a conflict that may come from the reads of the route or from those of the
+    /// stages.
     fn after_any_conflict(&mut self, sent: Sent) -> Next {
         self.conflicts += 1;
         self.is_confirmed = false;

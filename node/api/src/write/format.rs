@@ -29,10 +29,11 @@ use tokio::time::Instant;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause before a further view is asked.
 const NEXT_VIEW_AFTER: Duration = Duration::from_millis(100);
-/// While the format lacks what writes could use, they ask for it at most so often.
+/// While the format in force lacks stamps or reads by graph, writes ask the views again at most
+/// this often.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// See the top of this file.
+/// Asks the views which command format is in force, and caches the answer for the epoch.
 pub(crate) struct FormatInForce {
     env: Env,
     views: RemoteViews,
@@ -60,7 +61,7 @@ impl FormatInForce {
         }
     }
 
-    /// Whether a transaction of an epoch may have a stamp. None if no view tells.
+    /// Whether a transaction of an epoch may have a stamp; none if no view reports the format.
     pub async fn has_stamps(&self, epoch: Epoch) -> Option<bool> {
         let format = match self.known_of(epoch) {
             Some(known)
@@ -74,7 +75,8 @@ impl FormatInForce {
         format.map(|format| format >= STAMP_FORMAT)
     }
 
-    /// How views judge reads, as far as is known without waiting. The older way is always safe.
+    /// How views judge reads, as far as is known without waiting. [`Conflicts::InAnyGraph`] is safe
+    /// under every format, and is returned while the format is unknown.
     pub fn conflicts(self: &Arc<Self>, epoch: Epoch) -> Conflicts {
         if self.known_of(epoch).and_then(|known| known.format) >= Some(GRAPH_READS_FORMAT) {
             return Conflicts::ByGraph;
@@ -93,7 +95,7 @@ impl FormatInForce {
         Conflicts::InAnyGraph
     }
 
-    /// Whether large transactions can be written. None if no view tells.
+    /// Whether large transactions can be written; none if no view reports the format.
     pub async fn takes_bulks(&self) -> Option<bool> {
         let epoch = position::epoch(self.views.table().iter())?;
         match self.known_of(epoch) {
@@ -157,7 +159,7 @@ impl FormatInForce {
         Err(CallError::never(Code::TooLarge, message))
     }
 
-    /// Whether a format or a newer one is in force. Fails if no view tells.
+    /// Whether the format `wanted` or a newer one is in force. Fails if no view reports the format.
     async fn has(&self, epoch: Epoch, wanted: u16) -> Result<bool, CallError> {
         if self.known_of(epoch).and_then(|known| known.format) >= Some(wanted) {
             return Ok(true);
@@ -172,9 +174,11 @@ impl FormatInForce {
         Ok(Box::pin(self.ask(epoch)).await.ok_or_else(unknown)? >= wanted)
     }
 
-    /// The first answer of the views of an epoch.
+    /// Asks the views of an epoch one after another, those of this datacenter first, and caches the
+    /// first answer.
     async fn ask(&self, epoch: Epoch) -> Option<u16> {
-        let (table, deadline) = (self.views.table(), self.env.now() + TIMEOUT);
+        let table = self.views.table();
+        let deadline = self.env.now() + TIMEOUT;
         // A view that is still being built may not have reached the upgrade.
         let mut views: Vec<&View> = table
             .iter()
@@ -182,8 +186,8 @@ impl FormatInForce {
             .collect();
         views.sort_by_key(|view| !view.home);
         let mut answers = FuturesUnordered::new();
-        for (turn, view) in (0..).zip(views) {
-            answers.push(self.ask_view(view, NEXT_VIEW_AFTER * turn, deadline));
+        for (rank, view) in (0..).zip(views) {
+            answers.push(self.ask_view(view, NEXT_VIEW_AFTER * rank, deadline));
         }
         let mut format = None;
         while format.is_none()
@@ -212,7 +216,7 @@ impl FormatInForce {
     }
 }
 
-/// The end of a refusal, after what needs the format.
+/// The end of an error message that begins with "… needs": the format, and how to activate it.
 fn upgrade_to(format: u16) -> String {
     format!(
         "command format {format}: upgrade all nodes, and run `beam log upgrade {format}`. Nothing \

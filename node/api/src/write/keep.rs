@@ -15,7 +15,8 @@ use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 impl Writes {
-    /// Returns whether the draft has needed that.
+    /// Makes a draft that clears all graphs insert the settings and the shapes again. Returns false
+    /// if the draft needs no such change.
     pub(super) async fn keep_system_graphs(
         &self,
         draft: &mut Draft,

@@ -16,9 +16,9 @@
 //! 7. Judge its [`verdict`].
 //!
 //! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds
-//! at the commit, or the entry has a conflict. The same goes for a route's [`Recheck`]. [`decide`]
-//! says what follows a verdict, without I/O, and [`run`] has the only retry loop. All attempts have
-//! one id, so at most one of them commits.
+//! at the commit, or the entry has a conflict. A route's [`Recheck`] adds its reads in the same
+//! way. [`decide`] says what follows a verdict, without I/O, and [`run`] has the only retry loop.
+//! All attempts have one id, so at most one of them commits.
 //!
 //! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by
 //! themselves. Entries and parts get the envelope of their database here, and nowhere else.
@@ -52,7 +52,7 @@ pub(crate) use format::FormatInForce;
 pub(crate) use origin::Origin;
 pub(crate) use parts::{Collected, Parts};
 pub(crate) use planned::PlannedWrite;
-pub(crate) use run::{CommittedWrite, Order, Plan, Recheck, Route};
+pub(crate) use run::{CommittedWrite, Plan, Recheck, Route, WriteOptions};
 pub(crate) use sender::{Privilege, Sender};
 
 use crate::admit::Limit;
@@ -143,19 +143,20 @@ impl Writes {
         self.shared.sweeper.release(self.sources.database.id, release, epoch).await
     }
 
-    /// Charges the parts of a transaction to a user, beside its database.
+    /// Charges the parts of a transaction to the sender's user, in addition to the database.
     pub fn charge_parts(&self, id: TransactionId, sender: &Sender) {
         if let Some(user) = &sender.writer.user {
             self.shared.space.charge_parts((self.sources.database.id, id), user);
         }
     }
 
-    /// Keeps the parts of a transaction from being taken for abandoned.
+    /// Keeps the sweeper from releasing the parts of a transaction as abandoned, while the hold
+    /// exists.
     fn hold(&self, id: TransactionId, epoch: Epoch) -> Arc<Hold> {
         self.shared.sweeper.hold(self.sources.database.id, id, epoch)
     }
 
-    /// The envelope of its transactions and parts.
+    /// The envelope that names this database in its transactions and parts.
     fn envelope(&self) -> Envelope {
         Envelope::In(self.sources.database.id)
     }

@@ -16,13 +16,13 @@ const REVERT: u64 = 0x7265_7672_4000_0000;
 pub(crate) struct Origin(u64);
 
 impl Origin {
-    /// The entry undoes others.
+    /// The mark of an entry that reverts other entries.
     pub fn revert() -> Origin {
         Origin(REVERT)
     }
 
-    /// The entry has the difference between a graph and its replacement. The mark has the slot of
-    /// that graph's access path, so it also counts as a read of the graph.
+    /// The mark of an entry that has the difference between a graph and its replacement. The mark
+    /// has the slot of that graph's access path, so it also counts as a read of the graph.
     pub fn replacement(graph: TermId) -> Origin {
         Origin(REPLACEMENT | AccessPath::Graph(graph).hash() & SLOT_BITS)
     }

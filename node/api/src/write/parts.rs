@@ -25,7 +25,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Parts that wait for the log: 4 MB.
+/// The number of parts that may wait for the log at once, 4 MB in all.
 const PARTS_IN_FLIGHT: usize = 4;
 /// Facts of this size fit into the entry that commits them, beside its read set, its clears and a
 /// receipt.
@@ -35,7 +35,7 @@ const INLINE_BYTES_MAX: usize = BODY_BYTES_MAX - (128 << 10);
 pub(crate) struct Parts<'a> {
     writes: &'a Writes,
     id: TransactionId,
-    /// A version that has the terms of all facts that are added without them.
+    /// The version at which to look up the terms of facts that were added only with ids.
     read: Version,
     deadline: Instant,
     builder: PartBuilder,
@@ -54,13 +54,13 @@ pub(crate) struct Collected {
     pub deletes: u64,
     settings: SettingsWrite,
     changes_shapes: bool,
-    /// Set from the first part on.
+    /// Keeps the parts from being released as abandoned; none before the first part.
     hold: Option<Arc<Hold>>,
 }
 
 impl Collected {
-    /// The write that clears some graphs, and then changes these facts. `transact` adds its id and
-    /// its reads.
+    /// Makes the write that clears some graphs, and then changes these facts. `transact` builds the
+    /// last entry, with the id and the reads.
     pub fn into_write(
         self,
         clears: Vec<GraphPattern>,
@@ -94,7 +94,7 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Goes on after the facts that [`Parts::pause`] has returned.
+    /// Continues with the facts that [`Parts::pause`] has returned.
     pub fn after(self, collected: Collected) -> Parts<'a> {
         Parts { collected, ..self }
     }
@@ -103,7 +103,9 @@ impl<'a> Parts<'a> {
     /// released if no write is made of them.
     pub async fn pause(mut self) -> Result<Collected, CallError> {
         let parts = self.send_rest().await;
-        self.collected.hold.iter().for_each(|hold| hold.release_at_end(true));
+        if let Some(hold) = &self.collected.hold {
+            hold.release_at_end(true);
+        }
         Ok(Collected { parts: parts?, ..self.collected })
     }
 
@@ -129,8 +131,8 @@ impl<'a> Parts<'a> {
         if is_full { self.send().await } else { Ok(()) }
     }
 
-    /// Awaits the next facts. Parts on their way advance only while this or another method is
-    /// awaited.
+    /// Awaits `next`, and drives the appends of parts meanwhile. Appends advance only while a
+    /// method of this type is awaited.
     pub async fn meanwhile<T>(&mut self, next: impl Future<Output = T>) -> Result<T, CallError> {
         let mut next = std::pin::pin!(next);
         loop {
@@ -142,7 +144,9 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// A few facts need no part, which saves a round trip to the log and a checkpoint in each view.
+    /// Returns all collected facts. A few facts stay in the entry that commits them, which saves a
+    /// round trip to the log and a checkpoint in each view. Otherwise the rest is appended as a
+    /// part.
     pub async fn finish(mut self) -> Result<Collected, CallError> {
         match Box::pin(self.as_inline()).await? {
             Some(inline) => Ok(Collected { inline, ..self.collected }),
@@ -171,7 +175,8 @@ impl<'a> Parts<'a> {
         Ok(parts)
     }
 
-    /// All facts with their terms; none if they need a part.
+    /// Returns all facts with their terms, for the entry that commits them; none if they need a
+    /// part.
     async fn as_inline(&mut self) -> Result<Option<Builder>, CallError> {
         let has_parts = !self.appending.is_empty() || !self.collected.parts.is_empty();
         let are_many = self.writes.env.sizes().is_exceeded(Size::EntryFacts, self.builder.len());
@@ -220,18 +225,21 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Notes the entries of a part. If it is refused for good, so is the write.
+    /// Records the entries of an appended part. If the part was finally refused, the write has
+    /// failed, and its parts are released.
     fn note(&mut self, entries: Result<Vec<LogIndex>, CallError>) -> Result<(), CallError> {
-        if entries.as_ref().is_err_and(super::run::is_final) {
-            self.collected.hold.iter().for_each(|hold| hold.release_at_end(true));
+        if entries.as_ref().is_err_and(super::run::is_final)
+            && let Some(hold) = &self.collected.hold
+        {
+            hold.release_at_end(true);
         }
         self.collected.parts.push(entries?);
         Ok(())
     }
 }
 
-/// The facts of a part, given the terms that it has only as ids. None if they do not fit into an
-/// entry like that.
+/// Returns the facts of a part with all their terms. `known` has the terms of which the part has
+/// only ids. Returns none if the facts do not fit into one entry with these terms.
 fn with_terms(part: &Part, known: &HashMap<TermId, Term>) -> Option<Builder> {
     // Each fact gets copies of its terms for a moment, and thousands may share a long one.
     const COPIED_BYTES_MAX: usize = 16 * INLINE_BYTES_MAX;
@@ -285,10 +293,10 @@ impl Writes {
         })
     }
 
-    /// The log gives equal bulk entries one index, and a commit may name each entry only once. So a
-    /// part that is named again is left out, and a piece that belongs to several places is appended
-    /// for each of them. That happens on the lane of small entries, where each copy gets an index,
-    /// and one at a time, which no window would forbid.
+    /// Makes `parts` name each entry only once, as a commit must. The log gives equal bulk entries
+    /// the same index. So a repeated part is dropped from the list, and a repeated piece is
+    /// appended again for each further use. These copies take the lane of small entries, where each
+    /// gets its own index. They go one at a time, which stays within any window of appends.
     pub(crate) async fn name_entries_once(
         &self,
         epoch: Epoch,
@@ -297,7 +305,8 @@ impl Writes {
         growth: Growth,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let (mut seen_parts, mut seen_entries) = (HashSet::new(), HashSet::new());
+        let mut seen_parts = HashSet::new();
+        let mut seen_entries = HashSet::new();
         parts.retain(|entries| seen_parts.insert(entries.clone()));
 
         for index in parts.iter_mut().flatten().filter(|index| !seen_entries.insert(**index)) {

@@ -29,18 +29,19 @@ pub(crate) struct PlannedWrite {
     pub clears: Vec<GraphPattern>,
     /// The entries of the parts, which are in the log already.
     pub parts: Vec<Vec<LogIndex>>,
-    /// Set if this node has made them.
+    /// The hold on the parts, if this node has appended them and not a client.
     pub(super) own_parts: Option<Arc<Hold>>,
     pub(super) growth: Growth,
     pub settings: SettingsWrite,
     pub changes_shapes: bool,
-    /// Whether it changes the shapes by single facts, and not only by a clear.
+    /// Whether the write changes the shapes by single facts, and not only by a clear.
     pub(super) has_shape_facts: bool,
-    /// The command that commits it.
+    /// The encoded command of the entry that commits the write.
     pub(super) body: Bytes,
 }
 
-/// Access paths, as hashes. A write of one of them after the index is a conflict.
+/// The hashes of the access paths that were read. A write to one of them after `index` is a
+/// conflict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReadSet {
     pub index: LogIndex,
@@ -63,7 +64,8 @@ impl PlannedWrite {
         Ok(PlannedWrite { body: encode(command).map_err(too_large)?, ..write })
     }
 
-    /// A command, with the body from which it was decoded.
+    /// Makes a write of a command and the `body` from which it was decoded, without encoding it
+    /// again.
     pub fn encoded(command: &Bulk, body: Bytes) -> Result<PlannedWrite, CallError> {
         command.check_size().map_err(too_large)?;
         let Transact { epoch, id, read_index, reads, terms, deletes, inserts } = &command.transact;
@@ -84,12 +86,12 @@ impl PlannedWrite {
         })
     }
 
-    /// Whether its command needs [`BULK_FORMAT`].
+    /// Whether the command needs [`BULK_FORMAT`].
     pub(super) fn is_bulk(&self) -> bool {
         Command::format_of(&self.body).is_ok_and(|format| format >= BULK_FORMAT)
     }
 
-    /// Decodes it for stages that read a version.
+    /// Decodes the command for one attempt, whose stages read the version `at`.
     pub(super) fn draft(&self, at: Version) -> Result<Draft, CallError> {
         let mut command = match Command::decode(&self.body) {
             Ok(Command::Transact(transact)) => {
@@ -116,7 +118,7 @@ impl Draft {
             || !parts.is_empty()
     }
 
-    /// The body of its entry, whose read set has the reads of the route and those of the stages.
+    /// Encodes the entry, whose read set has the reads of the route and those of the stages.
     pub fn encode(self) -> Result<Bytes, CallError> {
         let Draft { mut command, at, reads } = self;
         let transact = &mut command.transact;
@@ -136,7 +138,8 @@ impl Draft {
         {
             return Ok(body);
         }
-        // This is safe, but conflicts with every concurrent write.
+        // The reads do not fit into the entry. A read of everything is safe, but conflicts with
+        // every concurrent write.
         let reads = &mut command.transact.reads;
         reads.retain(|hash| Origin::of_read(*hash).is_some());
         reads.push(AccessPath::Everything.hash());

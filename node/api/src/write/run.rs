@@ -1,11 +1,11 @@
 //! The retry loop of all writes. It does what [`super::decide`] says.
 
 use super::append::AwaitVerdict;
-use super::attempt::{Ended, Underway};
+use super::attempt::{PendingWrite, StepOutcome};
 use super::decide::{Attempts, Event, Next, Replan};
 use super::verdict::judge;
 use super::{PlannedWrite, Sender, Writes};
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use beam_wire::command::Verdict;
 use beam_wire::message::space::is_no_room;
 use beam_wire::resilience::Backoff;
@@ -21,11 +21,11 @@ const EPOCH_PAUSE: Duration = Duration::from_millis(500);
 
 /// A way in which writes reach an api node.
 pub(crate) trait Route: Send {
-    /// Plans the write. It is called again after a conflict, as [`Order::replan`] allows.
+    /// Plans the write. It is called again after a conflict, as [`WriteOptions::replan`] allows.
     fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>>;
 
-    /// A new epoch has begun during the first plan. Returns whether the route can plan again in
-    /// that.
+    /// Called when a new epoch has begun during the first plan. Returns whether the route can plan
+    /// again in the new epoch.
     fn cross_epochs(&mut self) -> bool {
         false
     }
@@ -53,7 +53,7 @@ pub(crate) enum Plan {
 
 /// For whom a write is committed, and how.
 #[derive(Clone, Copy)]
-pub(crate) struct Order<'a> {
+pub(crate) struct WriteOptions<'a> {
     pub sender: &'a Sender,
     pub wait: AwaitVerdict,
     pub replan: Replan,
@@ -74,13 +74,13 @@ pub(crate) struct CommittedWrite {
 struct Run<'a> {
     writes: &'a Writes,
     route: &'a mut dyn Route,
-    order: Order<'a>,
+    options: WriteOptions<'a>,
     plans: u32,
     /// An attempt was made in an earlier epoch, which may have committed it.
     has_crossed_epochs: bool,
     attempts: Attempts,
     /// The current plan.
-    underway: Option<Underway<'a>>,
+    pending: Option<PendingWrite<'a>>,
 }
 
 impl Writes {
@@ -88,18 +88,18 @@ impl Writes {
     pub(crate) async fn commit(
         &self,
         route: &mut dyn Route,
-        order: Order<'_>,
+        options: WriteOptions<'_>,
     ) -> Result<CommittedWrite, CallError> {
-        self.versions.hold_back(order.deadline).await?;
+        self.versions.hold_back(options.deadline).await?;
 
         let mut run = Run {
             writes: self,
             route,
-            order,
+            options,
             plans: 0,
             has_crossed_epochs: false,
             attempts: Attempts::default(),
-            underway: None,
+            pending: None,
         };
         let mut pause = AFTER_CONFLICT;
         let mut next = Next::Replan;
@@ -126,8 +126,10 @@ impl Writes {
                     {
                         outcome = Ok(written);
                     }
-                    if outcome.as_ref().is_err_and(is_final) {
-                        run.underway.iter().for_each(Underway::give_up);
+                    if outcome.as_ref().is_err_and(is_final)
+                        && let Some(pending) = &run.pending
+                    {
+                        pending.give_up();
                     }
                     return outcome;
                 }
@@ -135,12 +137,10 @@ impl Writes {
                     let wait = pause.scattered(|n| self.env.random_below(n));
                     // An attempt that the deadline cuts off would leave the outcome unknown.
                     let now = self.env.now();
-                    let append_time = run
-                        .underway
-                        .as_ref()
-                        .map_or(Duration::ZERO, |underway| underway.append_time);
+                    let append_time =
+                        run.pending.as_ref().map_or(Duration::ZERO, |pending| pending.append_time);
                     let needed = if next == Next::Replan { now - began } else { append_time };
-                    if now + wait + needed + append_time >= reason_by(now, order.deadline) {
+                    if now + wait + needed + append_time >= give_up_at(now, options.deadline) {
                         return Err(run.out_of_time());
                     }
                     self.env.sleep(wait).await;
@@ -158,54 +158,57 @@ pub(super) fn is_final(error: &CallError) -> bool {
 }
 
 impl Run<'_> {
-    async fn step(&mut self, next: Next) -> Result<Ended, CallError> {
+    async fn step(&mut self, next: Next) -> Result<StepOutcome, CallError> {
         if next == Next::Replan {
-            self.underway = None;
+            self.pending = None;
             self.plans += 1;
-            self.attempts = Attempts::of_plan(self.plans, self.order.replan);
+            self.attempts = Attempts::of_plan(self.plans, self.options.replan);
             let write = match self.route.plan().await? {
                 Plan::Write(write) => write,
                 Plan::Nothing(version) => {
-                    self.writes.sources.confirm(version, self.order.deadline).await?;
-                    return Ok(Ended::Nothing(version));
+                    self.writes.sources.confirm(version, self.options.deadline).await?;
+                    return Ok(StepOutcome::Nothing(version));
                 }
             };
-            let authorized = write.settings.authorize(self.order.sender);
-            if authorized.as_ref().is_err_and(is_final) {
-                write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
+            let authorized = write.settings.authorize(self.options.sender);
+            if authorized.as_ref().is_err_and(is_final)
+                && let Some(hold) = &write.own_parts
+            {
+                hold.release_at_end(true);
             }
             authorized?;
             self.attempts = self.attempts.with_reads(!write.reads.paths.is_empty());
-            self.underway = Some(Underway::begin(self.writes, write, self.order).await?);
+            self.pending = Some(PendingWrite::begin(self.writes, write, self.options).await?);
         }
 
-        let underway = self.underway.as_mut().expect("the first step plans");
+        let pending = self.pending.as_mut().expect("the first step plans");
         match next {
-            Next::Probe => return Box::pin(underway.probe()).await,
-            Next::GoFirst => return Box::pin(underway.go_first()).await,
-            Next::Resume => Box::pin(underway.resume()).await?,
-            Next::Yield => Box::pin(underway.resume_after_fence()).await?,
+            Next::Probe => return Box::pin(pending.probe()).await,
+            Next::GoFirst => return Box::pin(pending.go_first()).await,
+            Next::Resume => Box::pin(pending.resume()).await?,
+            Next::Yield => Box::pin(pending.resume_after_fence()).await?,
             Next::Replan | Next::Retry => {}
             Next::Finish => unreachable!("the loop has ended"),
         }
-        self.attempts = self.attempts.with_fences(underway.has_stamps);
-        underway.attempt(&self.attempts, self.route.recheck()).await
+        self.attempts = self.attempts.with_fences(pending.has_stamps);
+        pending.attempt(&self.attempts, self.route.recheck()).await
     }
 
-    /// The event to decide on, if there is one, and the outcome of the write if nothing follows.
+    /// Returns the event to decide on, if there is one, and the outcome of the write in case no
+    /// further step follows.
     fn interpret(
         &self,
-        ended: Result<Ended, CallError>,
+        ended: Result<StepOutcome, CallError>,
     ) -> (Option<Event>, Result<CommittedWrite, CallError>) {
         let plans = self.plans;
         match ended {
-            Ok(Ended::Nothing(version)) => {
+            Ok(StepOutcome::Nothing(version)) => {
                 (None, Ok(CommittedWrite { version, verdict: None, plans: 0 }))
             }
-            Ok(Ended::Certain(version)) => {
+            Ok(StepOutcome::Certain(version)) => {
                 (None, Ok(CommittedWrite { version, verdict: None, plans }))
             }
-            Ok(Ended::Judged(sent, at, verdict)) => {
+            Ok(StepOutcome::Judged(sent, at, verdict)) => {
                 let written = judge(at, verdict).map(|version| CommittedWrite {
                     version,
                     verdict: Some(verdict),
@@ -213,8 +216,8 @@ impl Run<'_> {
                 });
                 (Some(Event::Judged(sent, verdict)), written)
             }
-            Ok(Ended::Refused(error)) => (Some(Event::Refused), Err(error)),
-            Ok(Ended::Outdated) => {
+            Ok(StepOutcome::Refused(error)) => (Some(Event::Refused), Err(error)),
+            Ok(StepOutcome::Outdated) => {
                 let message = format!(
                     "other writers changed the same values during each of {plans} attempts"
                 );
@@ -228,13 +231,14 @@ impl Run<'_> {
         }
     }
 
-    /// The commit of an earlier request with the same id, which may have taken the room that this
-    /// one lacks.
+    /// Searches the log for the commit of an earlier request with the same id. That commit may have
+    /// taken the room that this request lacks.
     async fn committed_before(&mut self) -> Option<CommittedWrite> {
-        let (id, name) = (self.underway.as_ref()?.id(), &self.writes.sources.database.name);
+        let id = self.pending.as_ref()?.id();
+        let name = &self.writes.sources.database.name;
         let searched = self
             .writes
-            .committed(id, name, reason_by(self.writes.env.now(), self.order.deadline))
+            .committed(id, name, give_up_at(self.writes.env.now(), self.options.deadline))
             .await;
         let found = searched
             .inspect_err(|error| tracing::debug!("a refused write was not searched for: {error}"))
@@ -248,7 +252,7 @@ impl Run<'_> {
     }
 
     fn out_of_time(&self) -> CallError {
-        match self.order.replan {
+        match self.options.replan {
             // To the caller, a conflict would mean that its own reads are outdated, and that no
             // other copy can commit.
             Replan::Never => {

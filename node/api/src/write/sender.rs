@@ -1,5 +1,5 @@
-//! Who sends a write. Each call says that in its options, which are translated here and nowhere
-//! else.
+//! The sender of a write and its privilege. Each kind of call states these in its own options,
+//! which are translated only here.
 
 use beam_wire::command::Writer;
 use beam_wire::message::request::{RevertRequest, TransactOptions, UpdateOptions};
@@ -9,8 +9,8 @@ use beam_wire::{ClientRole, Identity, Name};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Privilege {
     Data,
-    /// The reserved graphs of the settings and the shapes. A client that acts for a user guards
-    /// these by their names, but cannot know which other graphs hold shapes.
+    /// The reserved graphs of the settings and the shapes, too. A client that acts for a user can
+    /// guard these graphs by their names, but cannot know which other graphs hold shapes.
     ReservedGraphs,
     /// The graphs that are linked as shapes, too.
     Everything,
@@ -75,8 +75,8 @@ impl Sender {
         client: &Identity,
         RevertRequest { revert, options }: &RevertRequest,
     ) -> Sender {
-        // Released clients lack the option, and say the same by a mark in the subset that no user
-        // can name.
+        // Released clients lack the option. They state that the user is an admin by a special graph
+        // in the subset, which no user can name.
         let is_user_admin = options.is_user_admin || revert.revert.subset.has_every_graph();
         Sender::for_user(client, revert.user.as_ref(), is_user_admin)
     }

@@ -14,7 +14,7 @@ use beam_wire::{CallError, Code, Term};
 /// The beginning of the names of all settings.
 const NAMESPACE: &str = "urn:beam:";
 
-/// Checks the inserts whose terms are in a table. The others are copies of stored facts.
+/// Checks the inserts whose terms are all in `terms`. The other inserts are copies of stored facts.
 pub(super) fn check_settings(terms: &[Term], inserts: &[FactRef]) -> Result<(), CallError> {
     if !terms.iter().any(|term| is_iri(term, SETTINGS_GRAPH)) {
         return Ok(());
@@ -43,7 +43,7 @@ fn check(subject: &Term, name: &str, value: &Term, is_in_settings: bool) -> Resu
     let is_of_settings = is_iri(subject, SETTINGS_GRAPH);
     let is_own_name = name.starts_with(NAMESPACE);
     if !is_in_settings {
-        // Shapes may have this one among their own facts.
+        // The setting `SKIP_UNUSABLE` may also be stated among the facts of the shapes.
         return match is_of_settings && is_own_name && name != SKIP_UNUSABLE {
             true => Err(format!("has no effect there: write it into GRAPH <{SETTINGS_GRAPH}>")),
             false => Ok(()),

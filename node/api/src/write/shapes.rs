@@ -1,4 +1,4 @@
-//! Keeps the SHACL shapes of a database at every commit.
+//! Makes every commit conform to the SHACL shapes of its database.
 //!
 //! Views cannot judge shapes, which need facts of other partitions. So a write is
 //! [validated](super::validate) here, and all that the validation has read joins its read set. Its
@@ -12,7 +12,7 @@
 
 use super::verdict::wrong_epoch;
 use super::{PlannedWrite, Writes};
-use crate::admit::Turns;
+use crate::admit::FairSemaphore;
 use beam_engine::{Limits, QueryError};
 use beam_shacl::{Affected, ScopedShapes, Write};
 use beam_wire::message::log::LogIdentity;
@@ -21,34 +21,36 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a busy node lets a large write go first, after that has asked for it: some round trips
-/// around the world.
+/// How long a busy node pauses its writes after a large write has asked to go first: a few round
+/// trips around the world.
 const YIELD_FOR: Duration = Duration::from_millis(1500);
 
 /// What an api node knows of the shapes of one database.
 pub(crate) struct ShapesInForce {
     state: Mutex<State>,
-    /// Writes of many facts would mostly conflict with one another, so they take turns.
-    pub(super) turns: Turns,
+    /// Lets one large write run at a time, because writes of many facts would mostly conflict with
+    /// one another.
+    pub(super) large_writes: FairSemaphore,
 }
 
 #[derive(Default)]
 struct State {
     log: Option<LogIdentity>,
     known: Option<ShapesSnapshot>,
-    /// When a write of this node last got past the fence.
+    /// When views last accepted the fence of a write of this node.
     passed: Option<Instant>,
     yields_until: Option<Instant>,
 }
 
 #[derive(Clone)]
 pub(super) struct ShapesSnapshot {
-    /// The version that was read. At index 0, nothing was.
+    /// The version at which the shapes were read. Index 0 means that they were not read yet.
     pub at: Version,
-    /// No marked transaction was committed after it and up to this index.
+    /// No marked transaction was committed after `at` and up to this index.
     pub through: LogIndex,
     pub facts: Arc<[Fact]>,
-    /// An earlier release may have stored ill-formed ones.
+    /// The parsed shapes, or why they are invalid: an earlier release may have stored ill-formed
+    /// ones.
     pub shapes: Result<Arc<ScopedShapes>, QueryError>,
 }
 
@@ -75,11 +77,11 @@ pub(super) fn linked_shapes_denied() -> CallError {
 
 impl ShapesInForce {
     pub(super) fn new() -> ShapesInForce {
-        ShapesInForce { state: Mutex::default(), turns: Turns::new(1) }
+        ShapesInForce { state: Mutex::default(), large_writes: FairSemaphore::new(1) }
     }
 
-    /// Forgets all if another database has replaced the one that this node knew, since that has the
-    /// same versions again.
+    /// Notes the identity of the log. If another log has replaced the known one, the cached shapes
+    /// are dropped, because the new log uses the same versions again.
     fn follow(&self, log: LogIdentity) {
         let mut state = self.state();
         if state.log.replace(log).is_some_and(|before| before != log) {
@@ -87,7 +89,8 @@ impl ShapesInForce {
         }
     }
 
-    /// An epoch is taken to have no shapes until they are read.
+    /// Returns the cached shapes of an epoch. An epoch is taken to have no shapes until they are
+    /// read.
     fn known(&self, epoch: Epoch) -> ShapesSnapshot {
         let mut state = self.state();
         let at = Version { epoch, index: LogIndex(0) };
@@ -103,7 +106,8 @@ impl ShapesInForce {
             .clone()
     }
 
-    /// A transaction that was checked with some shapes has got past the fence.
+    /// Notes that views have accepted the fence of a transaction that was validated with `checked`.
+    /// So those shapes are still in force at `at`.
     pub(super) fn passed(&self, checked: &ShapesSnapshot, at: Version, now: Instant) {
         let mut state = self.state();
         state.passed = Some(now);
@@ -112,7 +116,7 @@ impl ShapesInForce {
         }
     }
 
-    /// A write of this node asks to go first.
+    /// Makes the other writes of this node pause, because one of its writes asks to go first.
     pub(super) fn begin_to_yield(&self, now: Instant) {
         self.state().yields_until = Some(now + YIELD_FOR);
     }
@@ -147,7 +151,7 @@ impl Writes {
         Ok((known, has_stamps))
     }
 
-    /// The size of the shapes that this node holds.
+    /// The number of facts in the shapes that this node has cached.
     pub(crate) fn cached_shape_facts(&self) -> usize {
         self.shapes.state().known.as_ref().map_or(0, |known| known.facts.len())
     }
@@ -162,8 +166,7 @@ impl Writes {
         Ok(!self.shapes_after(&nothing, at, deadline).await?.allows_all())
     }
 
-    /// Fails as the commit of a write would at a version, if the shapes refuse it. It appends
-    /// nothing.
+    /// Validates a write at a version without appending anything, and fails as its commit would.
     pub(crate) async fn check_conforms(
         &self,
         write: &Write,
@@ -182,7 +185,8 @@ impl Writes {
         Ok(())
     }
 
-    /// Fails if the transaction may need a fence, and cannot have one.
+    /// Whether the write may have a stamp. Fails if it may need a fence, which is part of the
+    /// stamp, and cannot have one.
     async fn has_stamps(
         &self,
         &PlannedWrite { epoch, changes_shapes, .. }: &PlannedWrite,
@@ -201,7 +205,8 @@ impl Writes {
         }
     }
 
-    /// The newest version that this node has heard of.
+    /// The newest version that this node has heard of. Fails with `WrongEpoch` unless that version
+    /// is in `epoch`.
     pub(super) async fn newest_in(
         &self,
         epoch: Epoch,
@@ -214,18 +219,20 @@ impl Writes {
         if at.epoch == epoch { Ok(at) } else { Err(wrong_epoch(epoch, at)) }
     }
 
-    /// The shapes at an entry that was fenced off. If they are the same, a priority entry has
-    /// fenced it off.
+    /// Reads the shapes at an entry that views have rejected at its fence. If the shapes are
+    /// unchanged, a priority entry caused the rejection, and a busy node then pauses its writes.
     pub(super) async fn after_fence(
         &self,
         old: &ShapesSnapshot,
         at: Version,
         deadline: Instant,
     ) -> Result<ShapesSnapshot, CallError> {
-        // What is ahead of the log was read in a database that another has replaced.
+        // Cached shapes that are ahead of the log were read from a log that another one has
+        // replaced.
         self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
         let new = self.read_shapes(at, deadline).await?;
-        let (mut state, now) = (self.shapes.state(), self.env.now());
+        let mut state = self.shapes.state();
+        let now = self.env.now();
         if new.facts == old.facts
             && state.passed.take().is_some_and(|passed| now < passed + YIELD_FOR)
         {
@@ -236,7 +243,8 @@ impl Writes {
 
     /// Pauses while another write goes first, but for at most half of the time that is left.
     pub(super) async fn yield_to_large(&self, deadline: Instant) {
-        let (until, now) = (self.shapes.state().yields_until, self.env.now());
+        let until = self.shapes.state().yields_until;
+        let now = self.env.now();
         if let Some(until) = until.filter(|until| *until > now) {
             self.env
                 .sleep_until(until.min(now + deadline.saturating_duration_since(now) / 2))
@@ -258,7 +266,7 @@ impl Writes {
         Ok(new)
     }
 
-    /// The shapes of a version with a write laid over it.
+    /// The shapes that would be in force if `write` were applied to the version `at`.
     pub(super) async fn shapes_after(
         &self,
         write: &Write,

@@ -7,7 +7,7 @@
 use super::planned::Draft;
 use super::shapes::ShapesSnapshot;
 use super::{PlannedWrite, Writes};
-use crate::version::resolve::reason_by;
+use crate::version::resolve::give_up_at;
 use beam_engine::QueryError;
 use beam_shacl::{Affected, Write};
 use beam_wire::command::{AccessPath, Bulk};
@@ -20,13 +20,14 @@ use tokio::time::Instant;
 
 /// What the validations of one plan remember.
 pub(super) struct Validation {
-    /// The user whose share of the node they take.
+    /// The user against whose quota of slots the validations count.
     tenant: Option<Name>,
-    /// All changes of the write as it was planned.
+    /// All changes of the write as it was planned, cached between attempts.
     changes: Option<Box<Write>>,
     /// The version and the shapes with which the write has last conformed.
     conformed: Option<ShapesSnapshot>,
-    /// The next validation may read everything, if that makes it quick.
+    /// Lets the next validation add a read of everything to the read set, in exchange for checking
+    /// only what has changed since the last one.
     pub reads_everything: bool,
 }
 
@@ -35,7 +36,7 @@ impl Validation {
         Validation { tenant, changes: None, conformed: None, reads_everything: false }
     }
 
-    /// All changes of a draft.
+    /// Returns all changes of a draft, from the cache or with its parts read back from the log.
     pub async fn changes(
         &mut self,
         writes: &Writes,
@@ -56,7 +57,7 @@ impl Validation {
         writes.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out).map(Box::new)
     }
 
-    /// Returns the access paths on which the result depends.
+    /// Validates a draft, and returns the access paths on which the result depends.
     pub async fn run(
         &mut self,
         writes: &Writes,
@@ -67,7 +68,7 @@ impl Validation {
         deadline: Instant,
     ) -> Result<Vec<u64>, CallError> {
         let at = draft.at;
-        let deadline = reason_by(writes.env.now(), deadline);
+        let deadline = give_up_at(writes.env.now(), deadline);
         // The expansion of a clear differs from one attempt to the next.
         let is_as_planned = draft.command.clears == write.clears;
         let changes = if is_as_planned { &*self.changes.insert(changes) } else { &changes };
@@ -77,8 +78,8 @@ impl Validation {
             true => writes.shapes_after(changes, at, deadline).await?,
             false => ShapesSnapshot { at, ..known.clone() },
         };
-        // A client could name the parts in which an earlier attempt has kept the shapes of that
-        // time.
+        // A client could name parts in which an earlier attempt has copied the shapes of that time,
+        // and so bring back old shapes.
         if !write.changes_shapes && !after.has_facts_of(known) {
             return Err(QueryError::writes_shapes().into());
         }
