@@ -1,12 +1,12 @@
 //! Opens the directory of a stopped view without changing it.
 //!
-//! Opening a store removes files that it does not know, and the engine of earlier layouts also
-//! repairs its journal and compacts. After a disaster, the directory may be the last copy of the
+//! Opening a store removes files that it does not know, and converting an earlier layout
+//! replaces all of them. After a disaster, the directory may be the last copy of the
 //! data, on a disk that is full or mounted read-only. So the store is opened in a temporary
 //! directory, which has links to the files that never change, and copies of the others.
 
 use super::error::OpenError;
-use super::open::{self, ENGINE, IDENTITY, SEGMENTS, not_locked};
+use super::open::{self, IDENTITY, SEGMENTS, UNCONVERTED, not_locked};
 use super::options::{Disks, StoreOptions};
 use super::store::Store;
 use beam_disk::{Directory, Disk};
@@ -18,9 +18,9 @@ use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-/// The file that the engine and the directory of segments each lock.
+/// The file that an earlier layout and the directory of segments each lock.
 const LOCK: &str = "lock";
-/// The directories in which the engine keeps files that never change.
+/// The directories in which an earlier layout keeps files that never change.
 const TABLES: &str = "tables";
 
 /// A scan reads most data once, and several views may be open.
@@ -44,11 +44,15 @@ impl BorrowedStore {
         directory.join(IDENTITY).is_file()
     }
 
-    /// Opens a view's directory. Refused while a node has it open.
-    pub fn open(directory: &Path) -> Result<BorrowedStore, OpenError> {
+    /// Opens a view's directory, by calling `open` with its mirror. Refused while a node has the
+    /// directory open.
+    pub fn open(
+        directory: &Path,
+        open: impl FnOnce(&Path, &Name, &[Served], &StoreOptions) -> Result<Store, OpenError>,
+    ) -> Result<BorrowedStore, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         // Programs of earlier layouts take the second.
-        let paths = [directory.join(open::LOCK), directory.join(ENGINE).join(LOCK)]
+        let paths = [directory.join(open::LOCK), directory.join(UNCONVERTED).join(LOCK)]
             .into_iter()
             .filter(|path| path.exists());
         let locks = paths.map(File::open).collect::<io::Result<Vec<_>>>().map_err(io)?;
@@ -76,15 +80,14 @@ impl BorrowedStore {
             disks: Arc::new(ReadOnly),
             ..StoreOptions::default()
         };
-        let store = Store::open(temporary.path(), &cluster, &serves, &options).map_err(
-            |error| match error {
+        let store =
+            open(temporary.path(), &cluster, &serves, &options).map_err(|error| match error {
                 OpenError::OtherView { .. } => invalid(),
                 OpenError::Storage { why, .. } => {
                     OpenError::Storage { directory: directory.into(), why }
                 }
                 error => error,
-            },
-        )?;
+            })?;
         Ok(BorrowedStore { cluster, serves, store, _temporary: temporary, _locks: locks })
     }
 }
@@ -109,7 +112,7 @@ fn mirror_view(directory: &Path) -> io::Result<TempDir> {
     // It gets a part of the database.
     fs::set_permissions(temporary.path(), std::os::unix::fs::PermissionsExt::from_mode(0o700))?;
     fs::copy(directory.join(IDENTITY), temporary.path().join(IDENTITY))?;
-    for name in [ENGINE, SEGMENTS].into_iter().filter(|name| directory.join(name).exists()) {
+    for name in [UNCONVERTED, SEGMENTS].into_iter().filter(|name| directory.join(name).exists()) {
         mirror(&directory.join(name), &temporary.path().join(name), name == SEGMENTS)?;
     }
     Ok(temporary)

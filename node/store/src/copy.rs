@@ -214,6 +214,11 @@ impl Store {
         self.origin() == Origin::Image
     }
 
+    /// Records that the data was copied, and must be scanned and compared with other views.
+    pub fn note_uncompared(&self) {
+        self.change_notes(|notes| notes.origin = Origin::Image);
+    }
+
     /// Records that the copied data was compared with other views.
     pub fn note_compared(&self) {
         self.change_notes(|notes| notes.origin = Origin::Trusted);

@@ -55,7 +55,7 @@ impl Snapshot {
             .store
             .sizes()
             .is_exceeded(Size::CutRows, usize::try_from(rows).unwrap_or(usize::MAX));
-        Ok(!has_too_many && !self.whole.has_released() && self.store.has_room_for(bytes as u64)?)
+        Ok(!has_too_many && self.store.has_room_for(bytes as u64)?)
     }
 
     /// Writes a cut beside its own files, which no manifest names. `is_cancelled` is called for

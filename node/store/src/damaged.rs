@@ -6,7 +6,7 @@
 use super::Store;
 use super::error::OpenError;
 use super::identity::COPY;
-use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory, remove_if_present};
+use super::open::{IDENTITY, SEGMENTS, UNCONVERTED, lock_directory, remove_if_present};
 use super::options::Disks;
 use std::path::Path;
 use std::{fs, io};
@@ -32,7 +32,7 @@ impl Store {
                 return Ok(());
             }
             fs::create_dir(&kept)?;
-            [IDENTITY, COPY, ENGINE, SEGMENTS]
+            [IDENTITY, COPY, UNCONVERTED, SEGMENTS]
                 .iter()
                 .try_for_each(|name| disks.rename(&directory.join(name), &kept.join(name)))
         };

@@ -6,7 +6,7 @@
 
 use super::error::OpenError;
 use super::identity::{COPY, Identity};
-use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory, remove_if_present};
+use super::open::{IDENTITY, SEGMENTS, UNCONVERTED, lock_directory, remove_if_present};
 use super::options::Disks;
 use super::store::Store;
 use beam_wire::env::files::{self, Writers};
@@ -34,7 +34,7 @@ impl Store {
         Store::remove_aside(directory)?;
         let remove = || {
             super::damaged::remove_damaged(directory)?;
-            remove_if_present(&directory.join(ENGINE))?;
+            remove_if_present(&directory.join(UNCONVERTED))?;
             disks.remove(&directory.join(SEGMENTS))?;
             files::sync_directory(directory)?;
             if whole { fs::remove_dir_all(directory) } else { remove_order(directory) }

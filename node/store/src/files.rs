@@ -82,7 +82,7 @@ pub(super) struct Files {
     next: AtomicU64,
     /// All that are open.
     open: Mutex<Vec<Arc<StoredFile>>>,
-    /// See [`Files::note_strays`].
+    /// See [`Files::note_strays_except`].
     strays: Mutex<Vec<String>>,
 }
 
@@ -185,21 +185,22 @@ impl Files {
         Ok(self.disk.list()?.iter().any(|name| number_of(name).is_some()))
     }
 
-    /// Notes the files that are not open. No file may be written meanwhile.
+    /// Notes the files that are neither open nor `kept`. No file may be written meanwhile.
     ///
     /// A crash leaves such files. But so does a manifest that is older than its segments, and then
     /// they may have the last copy of some facts. So they stay until the view has got its next
     /// entry, which shows that the log still has all that they hold.
-    pub fn note_strays(&self) -> io::Result<()> {
+    pub fn note_strays_except(&self, kept: &[&str]) -> io::Result<()> {
         let open = lock(&self.open);
         let is_stray = |name: &String| {
-            number_of(name).is_some() && open.iter().all(|file| file.record.name != *name)
+            let is_open = open.iter().any(|file| file.record.name == *name);
+            number_of(name).is_some() && !is_open && !kept.contains(&name.as_str())
         };
         *lock(&self.strays) = self.disk.list()?.into_iter().filter(is_stray).collect();
         Ok(())
     }
 
-    /// Removes the files of [`Files::note_strays`].
+    /// Removes the files of [`Files::note_strays_except`].
     pub fn remove_strays(&self) -> io::Result<()> {
         let mut strays = lock(&self.strays);
         while let Some(name) = strays.last() {

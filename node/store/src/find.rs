@@ -51,11 +51,6 @@ impl Snapshot {
                 Ok(())
             })?;
         }
-        if let Some(released) = &self.state.released {
-            for (fact, found) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
-                *found = released.find(order, &order.restore(terms_of(fact)))?;
-            }
-        }
         Ok(found)
     }
 

@@ -29,8 +29,7 @@ pub struct GraphCounts {
 
 impl Snapshot {
     /// For the facts of a version that have some subjects, or any: the counts of each layer that
-    /// may have such facts in its live table, and the versions in all past tables. It needs
-    /// [`Snapshot::has_graph_order`].
+    /// may have such facts in its live table, and the versions in all past tables.
     pub fn graph_counts(
         &self,
         at: LogIndex,

@@ -3,7 +3,7 @@
 
 use super::discard::{ORDER, order_text};
 use super::error::{OpenError, StorageError};
-use super::open::{ENGINE, IDENTITY, LAYOUT, SEGMENTS};
+use super::open::{IDENTITY, LAYOUT, SEGMENTS, UNCONVERTED};
 use beam_wire::env::files::{self, Writers};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Range, Space};
@@ -50,7 +50,8 @@ impl Identity {
             Standing::Identified => true,
             Standing::Discarded => false,
             Standing::Unidentified => {
-                directory.join(SEGMENTS).try_exists()? || directory.join(ENGINE).try_exists()?
+                directory.join(SEGMENTS).try_exists()?
+                    || directory.join(UNCONVERTED).try_exists()?
             }
         };
         Ok(has_view.then_some(identity))

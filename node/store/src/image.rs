@@ -19,12 +19,10 @@ pub struct Image {
 }
 
 impl Store {
-    /// Returns the durable state of the store; none if that has no entry, or is of an earlier
-    /// layout.
+    /// Returns the durable state of the store; none if that has no entry.
     pub fn saved_snapshot(&self) -> Option<Snapshot> {
         let whole = lock(&self.saved).clone();
-        (!whole.has_released() && whole.progress().applied > LogIndex(0))
-            .then(|| self.snapshot_of(whole))
+        (whole.progress().applied > LogIndex(0)).then(|| self.snapshot_of(whole))
     }
 
     /// Replaces the state of an empty store by an image with these files, durably.

@@ -10,7 +10,6 @@ use super::indexes::IndexFile;
 use super::layer::Layer;
 use super::merge::Merged;
 use super::merge_policy::{Candidate, Candidates, tail};
-use super::released::Converted;
 use super::state::State;
 use super::store::{Store, lock};
 use crate::disk_space::{Reserve, SEGMENT_ONE_IN};
@@ -50,8 +49,6 @@ enum Work {
     Tombstones(Vec<Held<Tombstones>>),
     /// Write the indexes that this layer lacks.
     Indexes(Layer),
-    /// Convert the data of an earlier layout.
-    Released,
 }
 
 /// What running jobs read. No other job may take it.
@@ -59,7 +56,6 @@ enum Work {
 pub(super) struct Busy {
     layers: Vec<u64>,
     tombstones: bool,
-    released: bool,
 }
 
 /// Layers that no job takes until this is dropped.
@@ -81,12 +77,11 @@ pub struct FinishedJob {
 }
 
 enum Output {
-    Layers(Merged, Vec<Held<IndexFile>>),
+    Layers(Box<Merged>, Vec<Held<IndexFile>>),
     Indexes(Vec<Held<IndexFile>>),
     /// The merged layer of a draft; none if the draft is gone.
     Draft(Option<Layer>),
     Tombstones(Held<Tombstones>),
-    Released(Converted),
 }
 
 /// A pass that rewrites all layers with versions that are too old, and then those that may have
@@ -131,9 +126,6 @@ impl Store {
             };
             candidates.small(small).or_else(similar).or_else(|| candidates.worn())
         };
-        if let Some(job) = self.conversion_job()? {
-            return Ok(Some(job));
-        }
         if let Some(job) = self.tombstone_job()? {
             return Ok(Some(job));
         }
@@ -175,9 +167,6 @@ impl Store {
             with_frequent.contains(&layer.number)
                 || state.first_deletion(layer).is_some_and(|first| first <= until)
         };
-        if state.released.is_some() {
-            return Ok(PruneStep::Wait);
-        }
         if state.layers.iter().any(|layer| has_expired(&state, layer)) {
             pruning.has_dropped = true;
         } else if pruning.first_clean.is_none() {
@@ -408,18 +397,8 @@ impl Store {
         }))
     }
 
-    fn conversion_job(&self) -> Result<Option<Job>> {
-        let mut busy = lock(&self.busy);
-        let state = self.state();
-        if state.released.is_none() || busy.released || !self.has_room_for(self.disk_bytes()?)? {
-            return Ok(None);
-        }
-        busy.released = true;
-        Ok(Some(Job { work: Work::Released, state, store: self.clone() }))
-    }
-
     /// Whether applying could go on after this many bytes were written.
-    pub(super) fn has_room_for(&self, bytes: u64) -> Result<bool> {
+    pub fn has_room_for(&self, bytes: u64) -> Result<bool> {
         let space = self.files.disk.space()?;
         // Some file systems report no size.
         Ok(space.total_bytes == 0
@@ -444,7 +423,7 @@ impl Job {
                         break;
                     }
                 }
-                Output::Layers(merged, indexes)
+                Output::Layers(Box::new(merged), indexes)
             }
             Work::Draft(inputs, draft) => {
                 let is_gone = || !lock(&store.drafts).contains_key(draft);
@@ -461,7 +440,6 @@ impl Job {
             Work::Tombstones(inputs) => {
                 Output::Tombstones(state.merge_tombstones(store, inputs, Some(is_cancelled))?)
             }
-            Work::Released => Output::Released(Converted::write(store, state, is_cancelled)?),
         };
         Ok(FinishedJob { output, job: self })
     }
@@ -476,7 +454,6 @@ impl Drop for Job {
             }
             Work::Indexes(layer) => busy.layers.retain(|number| *number != layer.number),
             Work::Tombstones(_) => busy.tombstones = false,
-            Work::Released => busy.released = false,
         }
     }
 }
@@ -513,9 +490,6 @@ impl FinishedJob {
             }
             (Output::Draft(_) | Output::Tombstones(_), _) => {
                 unreachable!("only that work has this output")
-            }
-            (Output::Released(converted), _) => {
-                store.change(|state| converted.switch(store, state))?
             }
         }
         Ok(())

@@ -88,9 +88,6 @@ pub(super) fn damaged(what: &str) -> StorageError {
 impl Store {
     /// Makes all committed batches durable. Returns the last entry that a crash cannot take from
     /// the store.
-    ///
-    /// While the data of an earlier layout is converted, nothing is saved, and the result is 0: a
-    /// crash leaves that data as it was.
     pub fn persist(&self) -> Result<LogIndex> {
         let _one_at_a_time = lock(&self.saving);
         if self.is_broken() {
@@ -116,8 +113,7 @@ impl Store {
 
     /// Whether [`Store::persist`] has anything to do.
     pub fn has_unsaved(&self) -> bool {
-        let whole = self.whole();
-        !whole.has_released() && !Arc::ptr_eq(&whole, &lock(&self.saved))
+        !Arc::ptr_eq(&self.whole(), &lock(&self.saved))
     }
 
     /// The work of the next [`Store::persist`], in multiples of what a store with a few databases
@@ -130,8 +126,7 @@ impl Store {
 
     /// What [`Store::persist`] has last returned.
     pub fn durable(&self) -> LogIndex {
-        let saved = lock(&self.saved);
-        if saved.has_released() { LogIndex(0) } else { saved.progress().applied }
+        lock(&self.saved).progress().applied
     }
 
     /// Whether nothing can be saved until the store is opened again: a sync has failed, so written
@@ -153,7 +148,6 @@ impl Store {
         used.extend(lock(&self.drafts).values().flat_map(State::fact_files).map(Arc::as_ptr));
         let is_unused = |file: &Weak<StoredFile>| !used.contains(&file.as_ptr());
         files.iter().any(|file| file.strong_count() > 0 && is_unused(file))
-            || lock(&self.released).is_some()
     }
 
     /// Removes the files that were replaced, and that nothing reads any more.
@@ -167,7 +161,6 @@ impl Store {
             without_files.set_progress(lock(&self.saved).progress());
             *lock(&self.saved) = Arc::new(without_files);
         }
-        self.remove_unused_engine()?;
         Ok(self.files.remove_unused()?)
     }
 }

@@ -9,7 +9,6 @@ use super::store::Store;
 use super::tombstones::Deletion;
 use super::versions::{Cursor, ScanStep, Selection};
 use beam_segments::{Block, Lifetimes, NEVER, Order, SegmentError, Surroundings, Table, Tombstone};
-use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::{LogIndex, TermId};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -123,7 +122,7 @@ impl Surroundings for Around<'_> {
             if let Some(local) = segment.local_id(id)?
                 && !segment.is_stored(local)?
             {
-                if is_mutated(Mutant::LentTermDropped) {
+                if is_planted(Bug::LentTermDropped) {
                     continue;
                 }
                 self.lends.store(true, Relaxed);

@@ -8,7 +8,7 @@
 //! ```
 
 use super::error::OpenError;
-use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory};
+use super::open::{IDENTITY, SEGMENTS, UNCONVERTED, lock_directory};
 use super::options::Disks;
 use super::store::Store;
 use std::fs::{self, File};
@@ -48,7 +48,7 @@ pub(super) fn finish_moving(directory: &Path, disks: &dyn Disks) -> io::Result<(
     if !moving.exists() {
         return Ok(());
     }
-    for name in [ENGINE, SEGMENTS, IDENTITY] {
+    for name in [UNCONVERTED, SEGMENTS, IDENTITY] {
         disks.rename(&directory.join(name), &moving.join(name))?;
     }
     sync(&moving)?;

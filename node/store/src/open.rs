@@ -6,7 +6,7 @@
 //! view.discard  the order to delete the data, until that is done
 //! view.lock     locked while the view is open
 //! segments/     the manifest, and the files that it names
-//! facts/        the rest of an earlier layout, until that is converted
+//! facts/        data of layout 1 or 2, which the store moves and deletes, but never reads
 //! aside/        its old files, while it is rebuilt after a recovery
 //! damaged/      its old files, after they were found damaged
 //! ```
@@ -18,10 +18,10 @@ use super::error::{OpenError, StorageError};
 use super::files::Files;
 use super::held::HeldRanges;
 use super::identity::{COPY, Identity, Standing};
+use super::manifest;
 use super::options::StoreOptions;
 use super::store::Store;
 use super::whole::Whole;
-use super::{manifest, released};
 use beam_segments::Memory;
 use beam_wire::message::view::Served;
 use beam_wire::probe::{Bug, is_planted};
@@ -30,16 +30,18 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self};
 use std::path::Path;
 
-/// The version of the disk format. Layouts 1 and 2 are [converted](released), and layout 3 is read
-/// as it is.
+/// The version of the disk format. Layout 3 is read as it is, and earlier ones must be
+/// [imported](Store::open_or_import).
 pub const LAYOUT: u16 = 4;
 /// The layouts whose images can be opened.
 pub const IMAGE_LAYOUTS: std::ops::RangeInclusive<u16> = 3..=LAYOUT;
 
 pub(super) const IDENTITY: &str = "view.txt";
 pub(super) const LOCK: &str = "view.lock";
-pub(super) const ENGINE: &str = "facts";
-pub(super) const SEGMENTS: &str = "segments";
+/// The directory in which a view of layout 1 or 2 has data that the store cannot read.
+pub const UNCONVERTED: &str = "facts";
+/// The directory of the manifest and its files.
+pub const SEGMENTS: &str = "segments";
 
 impl Store {
     /// Opens a view's directory. Creates it if it does not exist.
@@ -48,6 +50,19 @@ impl Store {
         cluster: &Name,
         serves: &[Served],
         options: &StoreOptions,
+    ) -> Result<Store, OpenError> {
+        let refuse = |_: &Store| Err(StorageError::Damaged("the manifest is missing".into()));
+        Store::open_or_import(directory, cluster, serves, options, refuse)
+    }
+
+    /// Opens a view's directory. If that belongs to the view but has no manifest, `import` fills
+    /// the empty store. The result is then saved, and all other files in [`SEGMENTS`] are removed.
+    pub fn open_or_import(
+        directory: &Path,
+        cluster: &Name,
+        serves: &[Served],
+        options: &StoreOptions,
+        import: impl FnOnce(&Store) -> Result<(), StorageError>,
     ) -> Result<Store, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         fs::create_dir_all(directory).map_err(io)?;
@@ -59,64 +74,79 @@ impl Store {
             let disk = options.disks.open(&directory.join(SEGMENTS))?;
             let files = Files::open(disk, Memory::new(options.cache_bytes), options.block_bytes)?;
             let store = Store::new(directory, HeldRanges::new(serves), options, files, locked);
-            store.load(identity.standing()).map(|()| store)
+            store.load(identity.standing(), import).map(|()| store)
         };
-        let store = opened().map_err(|why| match why {
+        let failed = |why| match why {
             StorageError::Io(why) if why.kind() == io::ErrorKind::ResourceBusy => {
                 OpenError::InUse { directory: directory.into() }
             }
             why => OpenError::Storage { directory: directory.into(), why },
-        })?;
+        };
+        let store = opened().map_err(failed)?;
         // From here on, programs that know only earlier layouts refuse the directory.
         identity.update(directory, cluster, serves).map_err(io)?;
         super::discard::remove_order(directory).map_err(io)?;
+        if store.has_unsaved() {
+            store.save_import().map_err(failed)?;
+        }
         Ok(store)
     }
 
     /// Opens the durable state, and notes the files that it does not name.
-    fn load(&self, standing: Standing) -> Result<(), StorageError> {
+    fn load(
+        &self,
+        standing: Standing,
+        import: impl FnOnce(&Store) -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
         // A killed process may have replaced the manifest without a sync.
         self.files.disk.sync_dir()?;
-        let found = match standing {
-            Standing::Identified => self.read_state()?,
-            Standing::Discarded => None,
-            Standing::Unidentified if is_planted(Bug::AbsenceTakenForDiscard) => None,
+        match standing {
+            Standing::Identified => match manifest::read(&self.files)? {
+                Some(state) => self.set_saved(state)?,
+                None => import(self)?,
+            },
+            Standing::Discarded => self.begin_empty()?,
+            Standing::Unidentified if is_planted(Bug::AbsenceTakenForDiscard) => {
+                self.begin_empty()?
+            }
             Standing::Unidentified if self.has_data()? => {
                 return Err(StorageError::Damaged(format!(
                     "{IDENTITY} is missing. Put it back, or copy {COPY} to it if that file is there"
                 )));
             }
-            Standing::Unidentified => None,
-        };
-        self.files.note_strays()?;
-        let state = match found {
-            Some(state) => state,
-            None => {
-                // The disk may be full of the discarded files.
-                self.files.remove_strays()?;
-                manifest::write(&self.files, &Whole::default()).map(|_| Whole::default())?
-            }
-        };
-        if !state.has_released() {
-            remove_if_present(&self.directory.join(ENGINE))?;
+            Standing::Unidentified => self.begin_empty()?,
         }
-        self.load_erasures()?;
-        self.set_saved(state)
+        self.files.note_strays_except(&[])?;
+        self.load_erasures()
     }
 
-    /// Returns the durable state; none if an earlier layout says that it has no version.
-    fn read_state(&self) -> Result<Option<Whole>, StorageError> {
-        let engine = self.directory.join(ENGINE);
-        match manifest::read(&self.files)? {
-            Some(state) => Ok(Some(state)),
-            None if engine.exists() => released::open(self, &engine),
-            None => Err(StorageError::Damaged("the manifest is missing".into())),
-        }
+    fn begin_empty(&self) -> Result<(), StorageError> {
+        // The disk may be full of the discarded files.
+        self.remove_files_except(&[])?;
+        manifest::write(&self.files, &Whole::default())?;
+        self.set_saved(Whole::default())
+    }
+
+    fn save_import(&self) -> Result<(), StorageError> {
+        self.persist()?;
+        self.remove_files_except(&[])?;
+        self.remove_unused()
+    }
+
+    /// Removes the files in [`SEGMENTS`] that are neither open nor named here.
+    pub fn remove_files_except(&self, kept: &[&str]) -> io::Result<()> {
+        self.files.note_strays_except(kept)?;
+        self.files.remove_strays()
+    }
+
+    /// Whether [`SEGMENTS`] has any file of data, open or not.
+    pub fn has_any_file(&self) -> io::Result<bool> {
+        self.files.has_any()
     }
 
     /// Whether the directory has more than an interrupted first start leaves.
     fn has_data(&self) -> Result<bool, StorageError> {
-        if self.directory.join(ENGINE).exists() || self.files.has_any()? {
+        if self.directory.join(UNCONVERTED).exists() || self.files.has_any()? {
             return Ok(true);
         }
         let state = manifest::read(&self.files)?;

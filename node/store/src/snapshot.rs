@@ -152,12 +152,6 @@ impl Snapshot {
         self.state.deletions(layer, order)
     }
 
-    /// Whether all facts of named graphs have rows in [`Order::Gspo`], and segments have all facts.
-    /// Earlier layouts have neither.
-    pub fn has_graph_order(&self) -> bool {
-        self.state.released.is_none()
-    }
-
     /// The number of rows in live tables that begin with some terms, with those that were deleted
     /// since. It reads two pages of each segment at most.
     pub fn rows_with(&self, order: Order, prefix: &[TermId]) -> Result<u64> {
@@ -172,12 +166,8 @@ impl Snapshot {
 
     /// An encoded term.
     pub fn term(&self, id: &TermId) -> Result<Option<Bytes>> {
-        match self.segments().find_map(|segment| segment.term(id).transpose()).transpose()? {
-            Some(text) => Ok(Some(Bytes::from_owner(text))),
-            None => {
-                self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id))
-            }
-        }
+        let text = self.segments().find_map(|segment| segment.term(id).transpose()).transpose()?;
+        Ok(text.map(Bytes::from_owner))
     }
 
     /// As [`Snapshot::term`] for many ids. They are searched together, and each term is read when
@@ -199,11 +189,9 @@ impl Snapshot {
                 }
             }
         }
-        Ok(ids.iter().zip(places).map(|(id, place)| match place {
+        Ok(places.into_iter().map(|place| match place {
             Some((segment, local)) => Ok(segment.term_at(local)?.map(Bytes::from_owner)),
-            None => {
-                self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id))
-            }
+            None => Ok(None),
         }))
     }
 
@@ -214,20 +202,13 @@ impl Snapshot {
                 return Ok(true);
             }
         }
-        self.state
-            .released
-            .as_ref()
-            .map_or(Ok(false), |released| Ok(released.data.term(id)?.is_some()))
+        Ok(false)
     }
 
     /// The stored terms whose ids are in an interval. Some may be of no fact any more.
     pub fn terms_in(&self, KeyInterval { from, to }: KeyInterval) -> Result<TermScan> {
         let [first, ..] = keys::padded(&from);
-        let mut scans = self
-            .state
-            .released
-            .as_ref()
-            .map_or(Ok(Vec::new()), |released| released.data.terms_from(&first))?;
+        let mut scans = Vec::new();
         for segment in self.segments() {
             scans.push(terms_of(segment, &first)?);
         }
@@ -242,7 +223,7 @@ impl Snapshot {
 }
 
 /// The terms of one segment from an id on.
-pub(super) fn terms_of(segment: &Arc<Segment>, first: &TermId) -> Result<TermScan> {
+fn terms_of(segment: &Arc<Segment>, first: &TermId) -> Result<TermScan> {
     Ok(Box::new(segment.terms_from(first)?.map(|term| {
         let (id, text) = term?;
         Ok((id, Bytes::copy_from_slice(&text)))

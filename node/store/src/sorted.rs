@@ -2,7 +2,7 @@
 
 /// The keys and values of several ascending iterators. Of equal keys, that of the first iterator
 /// comes first.
-pub(super) struct Sorted<I, K, V> {
+pub struct Sorted<I, K, V> {
     inputs: Vec<I>,
     /// The next item of each input that has one, and the number of the input; descending. The
     /// largest input has most items, and each of these takes one comparison.
@@ -10,6 +10,7 @@ pub(super) struct Sorted<I, K, V> {
 }
 
 impl<I: Iterator<Item = Result<(K, V), E>>, K: Ord, V, E> Sorted<I, K, V> {
+    /// Reads the first item of each input.
     pub fn of(inputs: Vec<I>) -> Result<Self, E> {
         let mut sorted = Sorted { inputs, heads: Vec::new() };
         if sorted.inputs.len() > 1 {

@@ -6,7 +6,6 @@ use super::indexes::IndexFile;
 use super::layer::Layer;
 use super::merge_policy::tail;
 use super::progress::{Clear, Progress};
-use super::released::ReleasedLayer;
 use super::store::Store;
 use beam_segments::Tombstones;
 use beam_wire::env::Size;
@@ -19,8 +18,6 @@ use std::sync::Arc;
 pub(super) struct State {
     /// The largest is first.
     pub layers: Vec<Layer>,
-    /// The data of an earlier layout, until it is converted.
-    pub released: Option<ReleasedLayer>,
     /// The largest file is first.
     pub tombstones: Vec<Held<Tombstones>>,
     /// The indexes of its layers.
@@ -38,10 +35,9 @@ impl State {
         layers.chain(self.tombstones.iter().filter_map(|tombstones| tombstones.file.as_ref()))
     }
 
-    /// The files of its indexes, and those of an earlier layout.
-    pub fn other_files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
-        let indexes = self.indexes.iter().filter_map(|index| index.file.as_ref());
-        indexes.chain(self.released.iter().flat_map(ReleasedLayer::files))
+    /// The files of its indexes.
+    pub fn index_files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
+        self.indexes.iter().filter_map(|index| index.file.as_ref())
     }
 
     /// Whether some of its layers or tombstones are in no file.
@@ -55,7 +51,6 @@ impl State {
 
     /// Deletes the facts of some graphs.
     pub fn clear(&mut self, clear: Clear) -> Result<()> {
-        self.released.iter_mut().for_each(|released| released.clear(clear));
         self.layers.iter_mut().try_for_each(|layer| layer.clear(clear))
     }
 

@@ -9,7 +9,6 @@ use super::jobs::Busy;
 use super::options::StoreOptions;
 use super::place::StoredPlace;
 use super::progress::Progress;
-use super::released::Released;
 use super::state::State;
 use super::whole::{Notes, Whole};
 use crate::disk_space::Reserve;
@@ -59,8 +58,6 @@ pub struct OpenStore {
     pub(super) manifest_bytes: AtomicUsize,
     /// The entries that were received from the log, from the last applied one on.
     pub(super) received: Mutex<VecDeque<StoredPlace>>,
-    /// The data of an earlier layout, until its files are removed.
-    pub(super) released: Mutex<Option<Arc<Released>>>,
     pub(super) files: Files,
     /// The lock of the directory. It is dropped last.
     _lock: File,
@@ -106,7 +103,6 @@ impl Store {
             writes: Mutex::default(),
             manifest_bytes: AtomicUsize::new(0),
             received: Mutex::default(),
-            released: Mutex::default(),
             files,
             _lock: locked,
         });
@@ -273,9 +269,7 @@ impl Store {
     }
 
     /// The size on disk, in bytes.
-    pub fn disk_bytes(&self) -> Result<u64> {
-        let engine_bytes =
-            lock(&self.released).as_ref().map(|released| released.engine_bytes()).transpose()?;
-        Ok(self.files.bytes() + engine_bytes.unwrap_or(0))
+    pub fn disk_bytes(&self) -> u64 {
+        self.files.bytes()
     }
 }

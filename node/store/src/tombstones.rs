@@ -29,15 +29,9 @@ impl State {
     pub fn delete(&mut self, store: &Store, deletions: &[Deletion]) -> Result<()> {
         let mut tombstones = Vec::new();
         let missing = self.find_rows(deletions, &mut tombstones)?;
-        for (deletion, order) in deletions
-            .iter()
-            .zip(&missing)
-            .flat_map(|(d, orders)| orders.iter().map(move |o| (d, *o)))
-        {
-            let damaged = || {
-                StorageError::Damaged(format!("a fact has no row in the order {}", order.name()))
-            };
-            self.released.as_mut().ok_or_else(damaged)?.delete(order, deletion);
+        if let Some(order) = missing.iter().flatten().next() {
+            let why = format!("a fact has no row in the order {}", order.name());
+            return Err(StorageError::Damaged(why));
         }
         self.add_tombstones(store, tombstones)
     }

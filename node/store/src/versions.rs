@@ -42,7 +42,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// All versions with such lifetimes. [`Order::Gspo`] needs [`Snapshot::has_graph_order`].
+    /// All versions with such lifetimes.
     pub fn of(order: Order, lifetimes: Lifetimes) -> Selection {
         Selection {
             order,
@@ -152,14 +152,6 @@ impl Snapshot {
                 cursors.push(ids.cursor(layer, Table::Past(order), None, selection));
             }
         }
-        if let Some(released) = &self.state.released {
-            cursors.extend(
-                released
-                    .versions(selection)?
-                    .into_iter()
-                    .map(|rows| Cursor(order, Source::Released(rows))),
-            );
-        }
         Ok(cursors)
     }
 }
@@ -221,7 +213,7 @@ impl Start {
             selected,
             translated,
         };
-        Cursor(selection.order, Source::Table(Box::new(rows)))
+        Cursor(selection.order, Box::new(rows))
     }
 }
 
@@ -250,16 +242,10 @@ impl Iterator for Versions {
 
 /// The terms of a version as its order arranges them, and the indexes of its insertion and
 /// deletion.
-pub(super) type Row = (([TermId; 4], LogIndex), Option<LogIndex>);
-pub(super) type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
+type Row = (([TermId; 4], LogIndex), Option<LogIndex>);
 
 /// Reads the selected versions of one table.
-pub struct Cursor(Order, Source);
-
-enum Source {
-    Table(Box<TableRows>),
-    Released(Rows),
-}
+pub struct Cursor(Order, Box<TableRows>);
 
 /// The result of a bounded amount of work.
 pub enum ScanStep<T = FactVersion> {
@@ -289,23 +275,13 @@ impl Cursor {
     /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit
     /// in memory.
     pub fn step(&mut self) -> Result<ScanStep> {
-        Ok(match self.next_row()? {
+        Ok(match self.1.step()? {
             ScanStep::Found(((terms, inserted), deleted)) => {
                 ScanStep::Found((self.0.restore(terms), inserted, deleted))
             }
             ScanStep::Skipped => ScanStep::Skipped,
             ScanStep::End => ScanStep::End,
         })
-    }
-
-    #[inline]
-    fn next_row(&mut self) -> Result<ScanStep<Row>> {
-        match &mut self.1 {
-            Source::Table(rows) => rows.step(),
-            Source::Released(rows) => {
-                Ok(rows.next().transpose()?.map_or(ScanStep::End, ScanStep::Found))
-            }
-        }
     }
 }
 
@@ -315,7 +291,7 @@ impl Iterator for Cursor {
     #[inline]
     fn next(&mut self) -> Option<Result<Row>> {
         loop {
-            match self.next_row() {
+            match self.1.step() {
                 Ok(ScanStep::Found(row)) => return Some(Ok(row)),
                 Ok(ScanStep::Skipped) => {}
                 Ok(ScanStep::End) => return None,

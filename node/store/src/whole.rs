@@ -181,11 +181,6 @@ impl Whole {
         self.checkpoint.limit_memory(store, true)
     }
 
-    /// Whether `default` still has the data of an earlier layout. No other database can.
-    pub fn has_released(&self) -> bool {
-        self.states.get(&DatabaseId::DEFAULT).is_some_and(|state| state.released.is_some())
-    }
-
     /// Returns the store's files on the disk, in the order of an [outline](super::outline).
     pub fn files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
         let default =
@@ -194,6 +189,6 @@ impl Whole {
         default
             .chain(self.checkpoint.files())
             .chain(others.flat_map(|(_, state)| state.fact_files()))
-            .chain(self.stored().flat_map(|(_, state)| state.other_files()))
+            .chain(self.stored().flat_map(|(_, state)| state.index_files()))
     }
 }

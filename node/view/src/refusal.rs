@@ -88,12 +88,6 @@ pub enum Refusal {
         /// The requested version.
         at: Version,
     },
-    /// The caller would copy only the database `default`.
-    #[error(
-        "this cluster has several databases, and your version of beam would copy only one: use a \
-         newer beam"
-    )]
-    SeveralDatabases,
     /// The view does not hold all of the range.
     #[error(
         "this view does not hold all of {range} of the {space} space: it holds {}",
@@ -149,7 +143,7 @@ pub enum Refusal {
         /// The caller's layout.
         layout: u16,
     },
-    /// The view is converting an earlier layout, or has no room for a cut.
+    /// The view has no room for a cut.
     #[error("this view cannot cut its files now: copy its rows instead")]
     NoCut,
     /// The view has no such file, or the file has no such block.
@@ -207,7 +201,6 @@ impl From<Refusal> for CallError {
             | RangeNotHeld { .. }
             | TermNotHeld(_) => CallError::never(Code::NotHere, message),
             NoDatabase { .. } => CallError::never(Code::NoDatabase, message),
-            SeveralDatabases => CallError::never(Code::Unsupported, message),
             UnknownKind(_) => CallError::never(Code::UnknownKind, message),
             TooMany { .. } => CallError::never(Code::TooLarge, message),
             NoFactsInTermSpace | InvalidIntervals | NoEntries { .. } | NotJudged(_) => {

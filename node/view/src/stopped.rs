@@ -43,7 +43,7 @@ impl StoppedView {
     /// Opens a view. None if it holds no version yet: it is empty, or was still copying from its
     /// replicas.
     pub fn open(directory: &Path) -> Result<Option<StoppedView>, OpenError> {
-        let store = BorrowedStore::open(directory)?;
+        let store = BorrowedStore::open(directory, beam_migrate::open)?;
         let snapshot = store.store.snapshot();
         // A copy gets its progress last.
         let progress = snapshot.progress();

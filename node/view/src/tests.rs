@@ -193,7 +193,7 @@ pub(super) fn compare(
             }
             assert_eq!(set, expected, "{pattern:?} at {index}");
         }
-        if served.space == Space::Subject && store.snapshot().has_graph_order() {
+        if served.space == Space::Subject {
             let named = Pattern {
                 subject: None,
                 predicate: None,

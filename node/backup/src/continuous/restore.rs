@@ -156,13 +156,13 @@ impl ViewTarget {
     pub async fn open(&self, env: &Env) -> Result<Store> {
         let ViewTarget { cluster, serves, directory, store: options } = self.clone();
         let open = move || {
-            let store = Store::open(&directory, &cluster, &serves, &options)?;
+            let store = beam_migrate::open(&directory, &cluster, &serves, &options)?;
             if !store.has_unfinished_rollback() && !store.has_unfinished_copy() {
                 return Ok(store);
             }
             drop(store);
             Store::discard(&directory)?;
-            Store::open(&directory, &cluster, &serves, &options)
+            beam_migrate::open(&directory, &cluster, &serves, &options)
         };
         Ok(env.blocking(open).await?)
     }

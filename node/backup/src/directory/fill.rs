@@ -71,7 +71,7 @@ pub async fn fill(
     }
     let (of, at, wanted) = (directory.to_owned(), cluster.clone(), serves.to_vec());
     let options = StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() };
-    let store = env.blocking(move || Store::open(&of, &at, &wanted, &options)).await?;
+    let store = env.blocking(move || beam_migrate::open(&of, &at, &wanted, &options)).await?;
     fill_store(env, backup, serves, store, report).await
 }
 

@@ -16,7 +16,7 @@ use beam_backup::restore::{Backup, Consent};
 use beam_disk::{Directory, private};
 use beam_log::recovery::restore::Stage;
 use beam_server::node::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
-use beam_store::{Store, StoreOptions};
+use beam_store::StoreOptions;
 use beam_view::restore::were_changed;
 use beam_wire::env::Env;
 use beam_wire::time::{When, parse_duration};
@@ -303,7 +303,9 @@ fn has_data(cluster: &Name, node: &Node, data: &Path) -> Result<bool> {
     let mut serves = node.serves.clone();
     serves.sort_unstable();
     Ok(!serves.is_empty()
-        && Store::open(&view, cluster, &serves, &StoreOptions::default())?.progress().applied
+        && beam_migrate::open(&view, cluster, &serves, &StoreOptions::default())?
+            .progress()
+            .applied
             > LogIndex(0))
 }
 

@@ -57,9 +57,6 @@ impl Snapshot {
         at: LogIndex,
         control: &Control,
     ) -> Result<Option<Vec<BoxParts<'_>>>> {
-        if !self.has_graph_order() {
-            return Ok(None);
-        }
         let mut all = Vec::new();
         let mut small = Vec::new();
         for layer in self.state.layers.iter().filter(|layer| self.may_have_objects(layer, at)) {

@@ -52,7 +52,7 @@ impl Snapshot {
                 None => return Ok(None),
             }
         }
-        Ok(self.has_graph_order().then_some(parts))
+        Ok(Some(parts))
     }
 }
 

@@ -5,8 +5,8 @@
 //!
 //! A view applies the parts after the commit in these cases:
 //!
-//! - The view has restarted since the parts arrived, is converting an earlier layout, is short of
-//!   disk space, or is drafting four other transactions.
+//! - The view has restarted since the parts arrived, is short of disk space, or is drafting four
+//!   other transactions.
 //! - Another transaction has meanwhile inserted or deleted one of the same facts, in a graph that
 //!   the commit does not clear.
 //! - Other transactions have changed more than four times as many facts between two batches as the
@@ -79,9 +79,7 @@ impl Applier {
         part: Box<WrittenFacts>,
     ) -> Result<(), StorageError> {
         let (index, store) = (self.progress.applied, self.store.of(owner.database));
-        // The data of an earlier layout has no index of what was written since a version.
-        let may_draft =
-            store.snapshot().has_graph_order() && self.verdicts.staged().first_evicted().is_none();
+        let may_draft = self.verdicts.staged().first_evicted().is_none();
         let mut preparation = match self.drafts.take(&owner) {
             _ if !may_draft => return Ok(()),
             Some(preparation) => preparation,

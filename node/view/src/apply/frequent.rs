@@ -62,7 +62,7 @@ impl Applier {
         self.searches.searched_rows.insert(database, object_rows(&snapshot));
 
         let found = snapshot.find_frequent(frequent_rows(&snapshot))?;
-        if found.pairs().is_empty() || !snapshot.has_graph_order() {
+        if found.pairs().is_empty() {
             return Ok(());
         }
         store.sizes().note_reached(Size::FrequentFacts);

@@ -72,17 +72,15 @@ impl Sweep {
         let by_subject = |lifetimes| (Selection::of(Order::Spog, lifetimes), spaces);
         let by_object = |lifetimes| (Selection::of(Order::Opsg, lifetimes), &[Space::Object][..]);
         let selections = match &debt {
-            Debt::Clears(clears) => {
-                match named_graphs(clears).filter(|_| snapshot.has_graph_order()) {
-                    Some(graphs) => {
-                        let of_graph = |graph| {
-                            Selection::of(Order::Gspo, deleted_by(clears)).with_prefix(&[graph])
-                        };
-                        graphs.into_iter().map(|graph| (of_graph(graph), spaces)).collect()
-                    }
-                    None => vec![by_subject(deleted_by(clears))],
+            Debt::Clears(clears) => match named_graphs(clears) {
+                Some(graphs) => {
+                    let of_graph = |graph| {
+                        Selection::of(Order::Gspo, deleted_by(clears)).with_prefix(&[graph])
+                    };
+                    graphs.into_iter().map(|graph| (of_graph(graph), spaces)).collect()
                 }
-            }
+                None => vec![by_subject(deleted_by(clears))],
+            },
             Debt::ObjectClears(clears) => vec![by_object(deleted_by(clears))],
             Debt::GivenUp(at, frequent) => {
                 let (all, spaces) = by_object(Lifetimes::at(*at));

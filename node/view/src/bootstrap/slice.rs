@@ -87,9 +87,8 @@ impl Slice {
             records.is_sorted_by_key(|record| record.key.as_ref()),
             "the keys of a slice do not ascend"
         );
-        // Only segments leave out other points, and only those of facts.
-        let points =
-            if space != Space::Term && snapshot.has_graph_order() { points } else { Range::ALL };
+        // Only the tables of facts can skip other points.
+        let points = if space != Space::Term { points } else { Range::ALL };
         let frequent = if space == Space::Object {
             snapshot.progress().frequent.clone()
         } else {

@@ -95,11 +95,8 @@ impl Scan {
     /// deleted after the first index of `deleted`, up to and including the second, in the databases
     /// that exist then. Views drop the past of the others at different times.
     pub fn new(snapshot: Snapshot, ranges: ChecksumRanges, deleted: (LogIndex, LogIndex)) -> Scan {
-        let exists = |order: &Order| *order != Order::Gspo || snapshot.has_graph_order();
-        let orders = Order::ALL
-            .into_iter()
-            .filter(|order| !ranges.of_space(order.space()).is_empty())
-            .filter(exists);
+        let orders =
+            Order::ALL.into_iter().filter(|order| !ranges.of_space(order.space()).is_empty());
         let parts =
             orders.clone().map(Part::Live).chain(orders.map(Part::Past)).chain([Part::Terms]);
         let databases = Vec::from_iter(snapshot.of_all().map(|of_one| of_one.database()));

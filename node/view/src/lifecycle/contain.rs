@@ -169,7 +169,7 @@ impl Lifecycle {
         let state = self.status.state();
         self.service.replace(None);
         self.status.set_state(ViewState::Booting);
-        let data = self.open().await?;
+        let data = self.read_directory().await?;
         // Calls that still read the old store may have reported errors.
         self.status.take_failure();
         if matches!(data, Data::Ready(..)) && state == ViewState::Serving {

@@ -256,10 +256,8 @@ impl ViewRole {
     pub async fn reply(&self, sizes: bool) -> ViewInstancesReply {
         let mut instances = Vec::new();
         for (number, instance) in self.instances() {
-            let disk_bytes = match instance.service().filter(|_| sizes) {
-                Some(service) => self.env.blocking(move || service.store.disk_bytes()).await.ok(),
-                None => None,
-            };
+            let service = if sizes { instance.service() } else { None };
+            let disk_bytes = service.map(|service| service.store.disk_bytes());
             let (status, copied) = (instance.status(), instance.copied());
             instances.push(view::Instance { number, status, copied, disk_bytes });
         }

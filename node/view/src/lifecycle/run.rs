@@ -55,6 +55,8 @@ pub enum Data {
     Ready(Store, Box<Applier>),
     /// The same, but without checksums: all of it must be read first.
     WithoutChecksums(Store),
+    /// Files of an earlier layout, which must be converted first.
+    Unconverted,
     /// Nothing, or an unfinished copy.
     Missing(Store),
     /// Damaged data.
@@ -64,9 +66,21 @@ pub enum Data {
 impl Lifecycle {
     /// Opens the view's directory.
     pub async fn open(&self) -> Result<Data, ViewError> {
+        // The node does not wait for a conversion, which may outlast the time limit of its start.
+        if beam_migrate::is_due(&self.options.directory) {
+            // A checkpoint tells log nodes that this view has data, and needs all their entries.
+            self.status.set_applied(Applied { checkpoint: LogIndex(1), ..Applied::default() });
+            return Ok(Data::Unconverted);
+        }
+        self.read_directory().await
+    }
+
+    /// Opens the view's directory, and converts it if it has an earlier layout.
+    pub(super) async fn read_directory(&self) -> Result<Data, ViewError> {
         let opened = async {
             let store = self.open_store(self.options.directory.clone()).await?;
             if self.is_missing(&store) {
+                self.status.set_applied(Applied::default());
                 return Ok(Data::Missing(store));
             }
             // Computing checksums may take minutes. The node does not wait: it may hold another
@@ -110,6 +124,10 @@ impl Lifecycle {
                 Data::WithoutChecksums(store) => {
                     let opened = self.serve_from(store).await;
                     data = self.or_damaged(opened.map_err(ViewError::from))?;
+                    continue;
+                }
+                Data::Unconverted => {
+                    data = self.read_directory().await?;
                     continue;
                 }
                 Data::Missing(store) => {
@@ -307,7 +325,7 @@ impl Lifecycle {
             let directory = directory.clone();
             match self
                 .env
-                .blocking(move || Store::open(&directory, &cluster, &serves, &store))
+                .blocking(move || beam_migrate::open(&directory, &cluster, &serves, &store))
                 .await
             {
                 Err(OpenError::InUse { .. }) if self.env.now() < give_up => {

@@ -154,9 +154,7 @@ impl Stories {
                 (Order::Spog, subjects.iter().filter(is_left).map(|id| vec![*id]).collect())
             }
             // Within one graph, both orders are the same.
-            (None, GraphChoice::Only(graph))
-                if graph != TermId::DEFAULT_GRAPH && snapshot.has_graph_order() =>
-            {
+            (None, GraphChoice::Only(graph)) if graph != TermId::DEFAULT_GRAPH => {
                 (Order::Gspo, vec![vec![graph]])
             }
             (None, _) => (Order::Spog, vec![Vec::new()]),

@@ -41,7 +41,7 @@ impl Plan {
         else {
             return Ok(None);
         };
-        if !snapshot.has_graph_order() || !Order::Gspo.has_graph(&graph) {
+        if !Order::Gspo.has_graph(&graph) {
             return Ok(None);
         }
         let is_cheaper = prefix.is_empty() || {

@@ -19,9 +19,10 @@ pub fn cheaper_graphs<'a>(
 ) -> Result<Option<&'a [TermId]>> {
     let (snapshot, is_merged) = (&data.snapshot, read.is_merged && read.graphs.are_several());
     let graphs = read.graphs.listed().filter(|graphs| !graphs.contains(&TermId::DEFAULT_GRAPH));
-    let Some(graphs) = graphs.filter(|_| snapshot.has_graph_order() && !read.by_object) else {
+    let Some(graphs) = graphs else { return Ok(None) };
+    if read.by_object {
         return Ok(None);
-    };
+    }
     let seek_rows = snapshot.sizes().get(Size::SeekRows) as u64;
     let by_keys = match read.given {
         [false, false, false] if !is_merged => return Ok(Some(graphs)),

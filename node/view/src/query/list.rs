@@ -22,7 +22,7 @@ pub fn sizes<'a>(
     graphs: &'a Graphs,
 ) -> Option<BoxStream<'a, Result<GraphSizes>>> {
     let are_all_named = graphs.listed().is_none() && !graphs.contains(&TermId::DEFAULT_GRAPH);
-    if !are_all_named || !data.snapshot.has_graph_order() || !data.has_all_subjects() {
+    if !are_all_named || !data.has_all_subjects() {
         return None;
     }
     let rows_max = data.snapshot.sizes().get(Size::ReadRows);

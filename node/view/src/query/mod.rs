@@ -371,7 +371,7 @@ impl Indexes for ViewData {
         descends: bool,
         facts: usize,
     ) -> Result<Option<Vec<TermId>>> {
-        let is_possible = self.snapshot.has_graph_order() && self.space != Some(Space::Object);
+        let is_possible = self.space != Some(Space::Object);
         let read =
             || objects::outermost(&self.snapshot, self.at.index, predicate, range, descends, facts);
         self.checked(is_possible.then(read).transpose())

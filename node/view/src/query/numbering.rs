@@ -82,7 +82,7 @@ impl Numbered {
 
 impl Numbering {
     pub fn of(snapshot: &Snapshot) -> Numbering {
-        let mut numbering = Numbering { layers: Vec::new(), has_rest: !snapshot.has_graph_order() };
+        let mut numbering = Numbering { layers: Vec::new(), has_rest: false };
         let mut lineage = 0u128;
         for layer in snapshot.layers() {
             let first = numbering.ids();

@@ -48,9 +48,7 @@ impl Estimates {
         pattern: &Pattern,
     ) -> Result<Estimate, StorageError> {
         let all = match pattern.graph {
-            GraphPattern::Named(graph) if snapshot.has_graph_order() => {
-                snapshot.rows_with(Order::Gspo, &[graph])?
-            }
+            GraphPattern::Named(graph) => snapshot.rows_with(Order::Gspo, &[graph])?,
             _ => snapshot.progress().facts,
         };
         let of_predicate = pattern
@@ -96,12 +94,7 @@ impl Estimates {
             Some(predicate) => (Order::Posg, vec![predicate, object]),
             None => (Order::Opsg, vec![object]),
         };
-        let mut facts = snapshot.rows_with(order, &terms)?;
-        if !snapshot.has_graph_order() {
-            // The data of an earlier layout is in no segment.
-            let selection = Selection::of(order, Lifetimes::LIVE).with_prefix(&terms);
-            facts += snapshot.versions(&selection)?.take(READ_MAX).count() as u64;
-        }
+        let facts = snapshot.rows_with(order, &terms)?;
         if facts > READ_MAX as u64 {
             keep(&mut self.known().counts, key, (applied, facts));
         }

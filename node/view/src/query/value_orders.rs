@@ -49,7 +49,7 @@ pub async fn all(
     predicate: TermId,
     hashes: IdRange,
 ) -> Result<Option<Vec<Arc<ValueOrder>>>> {
-    if !data.snapshot.has_graph_order() || data.space == Some(Space::Object) {
+    if data.space == Some(Space::Object) {
         return Ok(None);
     }
     let mut orders = Vec::new();

@@ -6,7 +6,6 @@ use crate::refusal::Refusal;
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
 use beam_store::CheckpointPieces;
-use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::message::request::CheckpointRequest;
 use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCopy};
 use beam_wire::quic::Handle;
@@ -58,11 +57,6 @@ impl ViewService {
             CheckpointPieces::chunk
         };
         let snapshot = self.store.snapshot();
-        // Every backup begins with a checkpoint. That of an older program would lack all databases
-        // but `default`.
-        if call.peer.hello.format < DATABASES_FORMAT && !snapshot.catalog().has_only_default() {
-            return Err(Refusal::SeveralDatabases.into());
-        }
         let opened = self
             .read(move || {
                 checkpoint::version(&snapshot)

@@ -214,8 +214,7 @@ fn the_files_of_a_draft_go_when_its_transaction_expires() {
     let mut story = Story::new();
     let unnamed_bytes = |store: &Store| {
         store.merge_all(false).unwrap();
-        store.disk_bytes().unwrap()
-            - store.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>()
+        store.disk_bytes() - store.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>()
     };
     assert!(unnamed_bytes(&story.store) > 0);
     (0..1000).for_each(|_| story.model.add(Entry::Skip, None));

@@ -46,7 +46,7 @@ fn empty(options: StoreOptions) -> (tempfile::TempDir, Store) {
 /// The size of all files but the manifest, after all merges.
 fn settled_bytes(store: &Store) -> u64 {
     store.merge_all(true).unwrap();
-    store.disk_bytes().unwrap()
+    store.disk_bytes()
 }
 
 #[test]

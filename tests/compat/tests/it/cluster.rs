@@ -75,8 +75,8 @@ impl Home {
         self.set_topology(&nodes.topology()).unwrap();
     }
 
-    /// Waits until a view has converted the data of an earlier layout.
-    pub fn wait_until_converted(&self, node: &str) {
+    /// Fails unless a view soon has converted the data of an earlier layout.
+    pub fn assert_converted(&self, node: &str) {
         let (view, within) = (self.data_of(node).join("view"), Duration::from_secs(120));
         let found = || ["segments/manifest", "facts"].map(|name| view.join(name).exists());
         eventually(format!("{node} is converted"))

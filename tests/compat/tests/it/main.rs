@@ -2,6 +2,7 @@
 //! [programs] that follow the docs of 0.3.0 keep working.
 
 mod cluster;
+mod conversion;
 mod format4;
 mod format5;
 mod programs;
@@ -28,7 +29,7 @@ fn data_of_a26f149_opens_and_takes_writes_in_a_later_format() {
     A26F149.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
     A26F149.assert_complete(&home, "9");
-    home.wait_until_converted("view-va-1a");
+    home.assert_converted("view-va-1a");
 
     home.succeeds(&["update", "INSERT DATA { <urn:a> <urn:knows> <urn:b> }"]);
     home.succeeds(&["log", "upgrade", "2"]);
@@ -127,8 +128,7 @@ fn views_and_backups_with_segments_open_with_the_same_content() {
     SEGMENTS.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
     SEGMENTS.assert_complete(&home, "latest");
-    ["view-va-1a", "view-va-2a"].into_iter().for_each(|view| home.wait_until_converted(view));
-    SEGMENTS.assert_complete(&home, "latest");
+    ["view-va-1a", "view-va-2a"].into_iter().for_each(|view| home.assert_converted(view));
     cluster.stop().unwrap();
     assert_restores(SEGMENTS);
 }
@@ -144,9 +144,8 @@ fn views_of_layout_3_open_with_the_same_content() {
     assert_is_sound(LAYOUT_3, "25,427");
 }
 
-/// The conversion begins with the start, and writes go on meanwhile.
 #[test]
-fn data_of_99f5686_has_both_versions_before_and_after_it_is_converted() {
+fn data_of_99f5686_has_both_versions_after_writes_and_a_restart() {
     let Some(sample) = RELEASED_99F5686.or_skip() else { return };
     let home = Home::of_topology(&sample.file("topology.toml"));
     sample.unpack("beam-data.tar.zst", home.path());
@@ -161,7 +160,7 @@ fn data_of_99f5686_has_both_versions_before_and_after_it_is_converted() {
     for view in
         ["va", "or", "ie"].into_iter().flat_map(|at| [1, 2].map(|part| format!("view-{at}-{part}")))
     {
-        home.wait_until_converted(&view);
+        home.assert_converted(&view);
     }
     cluster.stop().unwrap();
     let mut cluster = home.start();

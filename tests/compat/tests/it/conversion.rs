@@ -1,0 +1,172 @@
+//! A conversion of layout 1 or 2 that ends early loses nothing.
+
+use crate::cluster::{Home, Nodes};
+use crate::stored::{A26F149, SEGMENTS, Sample};
+use beam_disk::{Directory, Disk, DiskFile, DiskSpace};
+use beam_segments::{Lifetimes, Order};
+use beam_store::{Disks, Identity, OpenError, Selection, Store, StoreOptions};
+use beam_testbed::{Process, name};
+use beam_wire::message::view::KeyInterval;
+use futures::future::BoxFuture;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicIsize, Ordering};
+use tempfile::TempDir;
+
+/// A disk that takes a number of changes to its directory, and then no more, as after a kill.
+#[derive(Clone, Debug)]
+struct Failing {
+    changes_left: Arc<AtomicIsize>,
+    free_bytes: u64,
+    directory: Option<Arc<Directory>>,
+}
+
+impl Failing {
+    fn after(changes: isize) -> Failing {
+        Failing { changes_left: Arc::new(changes.into()), free_bytes: 1 << 40, directory: None }
+    }
+
+    fn read(&self) -> &Directory {
+        self.directory.as_ref().unwrap()
+    }
+
+    fn change(&self) -> io::Result<&Directory> {
+        match self.changes_left.fetch_sub(1, Ordering::Relaxed) {
+            1.. => Ok(self.read()),
+            _ => Err(io::Error::other("killed")),
+        }
+    }
+}
+
+impl Disks for Failing {
+    fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>> {
+        let directory = Some(Arc::new(Directory::open(directory)?.plain()));
+        Ok(Arc::new(Failing { directory, ..self.clone() }))
+    }
+}
+
+impl Disk for Failing {
+    fn list(&self) -> io::Result<Vec<String>> {
+        self.read().list()
+    }
+
+    fn create(&self, name: &str) -> io::Result<DiskFile> {
+        self.change()?.create(name)
+    }
+
+    fn open(&self, name: &str) -> io::Result<DiskFile> {
+        Disk::open(self.read(), name)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.change()?.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        self.change()?.remove(name)
+    }
+
+    fn sync_dir(&self) -> io::Result<()> {
+        self.change()?.sync_dir()
+    }
+
+    fn space(&self) -> io::Result<DiskSpace> {
+        Ok(DiskSpace { free_bytes: self.free_bytes, total_bytes: 1 << 40 })
+    }
+
+    fn len(&self, name: &str) -> io::Result<u64> {
+        self.read().len(name)
+    }
+
+    fn evict(&self, name: &str) -> io::Result<()> {
+        self.read().evict(name)
+    }
+
+    fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
+        self.read().settled()
+    }
+}
+
+/// One view of a sample, unpacked.
+struct OldView {
+    directory: PathBuf,
+    _unpacked: TempDir,
+}
+
+impl OldView {
+    fn of(sample: Sample) -> OldView {
+        let unpacked = tempfile::tempdir().unwrap();
+        sample.unpack("beam-data.tar.zst", unpacked.path());
+        let directory = unpacked.path().join("beam-data/nodes/view-va-1a/view");
+        OldView { directory, _unpacked: unpacked }
+    }
+
+    fn open(&self, disk: Failing) -> Result<Store, OpenError> {
+        let serves = Identity::read(&self.directory).unwrap().ranges().remove(0);
+        let options = StoreOptions { disks: Arc::new(disk), ..StoreOptions::default() };
+        beam_migrate::open(&self.directory, &name("beam"), &serves, &options)
+    }
+
+    /// Converts it without a fault, and returns a hash of all that it then has.
+    fn content(&self) -> blake3::Hash {
+        let snapshot = self.open(Failing::after(isize::MAX)).unwrap().snapshot();
+        assert!(snapshot.progress().facts > 0 && !beam_migrate::is_due(&self.directory));
+
+        let mut hasher = blake3::Hasher::new();
+        let mut add = |part: &dyn std::fmt::Debug| {
+            hasher.update(format!("{part:?}").as_bytes());
+        };
+        add(&(snapshot.progress(), snapshot.checksums(), Vec::from_iter(snapshot.counters())));
+        for order in Order::ALL {
+            for version in snapshot.versions(&Selection::of(order, Lifetimes::ALL)).unwrap() {
+                add(&version.unwrap());
+            }
+        }
+        for term in snapshot.terms_in(KeyInterval { from: Default::default(), to: None }).unwrap() {
+            add(&term.unwrap());
+        }
+        add(&Vec::from_iter(snapshot.checkpoint_keys()));
+        hasher.finalize()
+    }
+}
+
+#[test]
+fn a_conversion_that_ends_at_any_step_twice_gives_the_same_view() {
+    for sample in [A26F149, SEGMENTS] {
+        let expected = OldView::of(sample).content();
+        for changes in 0.. {
+            let view = OldView::of(sample);
+            if view.open(Failing::after(changes)).is_ok() {
+                assert!(changes > 3, "the conversion has written no file");
+                break;
+            }
+            drop(view.open(Failing::after(changes / 2)));
+            assert_eq!(view.content(), expected, "after {changes} changes");
+        }
+    }
+}
+
+#[test]
+fn a_conversion_without_room_is_refused_and_changes_nothing() {
+    let view = OldView::of(SEGMENTS);
+    let full = Failing { free_bytes: 128 << 20, ..Failing::after(isize::MAX) };
+    let refusal = view.open(full).err().unwrap().to_string();
+    assert!(refusal.contains("converting its earlier layout needs"), "{refusal}");
+    assert_eq!(view.content(), OldView::of(SEGMENTS).content());
+}
+
+#[test]
+fn a_cluster_that_is_killed_while_it_converts_has_all_facts() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    SEGMENTS.unpack("beam-data.tar.zst", home.path());
+    let mut dev = home.command(&["dev"]);
+    let mut killed = Process::spawn(dev.env("BEAM_LOG", "beam_migrate=info")).unwrap();
+    killed.wait_until("a conversion begins", |log| log.contains("converting the view")).unwrap();
+    killed.kill().unwrap();
+
+    let mut cluster = home.start();
+    SEGMENTS.assert_complete(&home, "latest");
+    home.run_until_success(&["verify", "--scan"]).unwrap();
+    cluster.stop().unwrap();
+}
