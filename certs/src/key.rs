@@ -3,7 +3,7 @@
 use crate::CertError;
 use rcgen::{PublicKeyData, SignatureAlgorithm, SigningKey};
 use rustls::SignatureScheme;
-use rustls::crypto::ring::sign::any_supported_type;
+use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::Signer;
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};

@@ -68,8 +68,7 @@ impl Request {
     }
 }
 
-/// ring makes such keys only from the random numbers of the operating system. No simulation needs
-/// one.
+/// The library makes such keys only from its own random numbers. No simulation needs one.
 fn create_key(path: &Path) -> Result<PrivateKeyDer<'static>, CertError> {
     let key =
         PrivateKeyDer::from(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(cannot_make)?);

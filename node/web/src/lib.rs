@@ -213,7 +213,6 @@ fn with_query(url: &str, text: &str) -> Result<Url, WebError> {
 /// # Errors
 /// If TLS cannot be set up.
 pub fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
-    beam_wire::env::install_crypto_provider();
     let agent = concat!("Beam/", env!("CARGO_PKG_VERSION"));
     let builder =
         || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));

@@ -15,7 +15,6 @@
 #![deny(missing_docs)]
 
 mod control;
-mod crypto;
 mod dns;
 pub mod files;
 mod random;
@@ -35,7 +34,6 @@ pub mod wan;
 mod watched;
 
 pub use control::Control;
-pub use crypto::install_crypto_provider;
 pub use dns::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
 pub use sharded::{SHARDS, Sharded};
 pub use sizes::{Size, Sizes};
@@ -112,7 +110,7 @@ impl Env {
 
     /// As [`Env::real`], with other sockets and sizes.
     pub fn with_sizes(dns: Arc<dyn Dns>, sockets: Arc<dyn Sockets>, sizes: Sizes) -> Env {
-        let crypto = Arc::new(crypto::ring_provider());
+        let crypto = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         Env::build("", Clock::System, RandomSource::from_os(), sockets, dns, crypto, sizes)
     }
 

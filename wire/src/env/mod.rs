@@ -3,6 +3,7 @@
 
 pub mod dns;
 
+pub use beam_env::off_network;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
 pub use beam_env::{
@@ -11,4 +12,3 @@ pub use beam_env::{
 };
 pub use beam_env::{SHARDS, Sharded};
 pub use beam_env::{files, sockets, tasks, text, wan};
-pub use beam_env::{install_crypto_provider, off_network};

@@ -131,7 +131,7 @@ impl Endpoint {
         tls: Tls,
         options: EndpointOptions,
     ) -> Result<Endpoint, EndpointError> {
-        let reset_key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &options.reset_key);
+        let reset_key = aws_lc_rs::hmac::Key::new(aws_lc_rs::hmac::HMAC_SHA256, &options.reset_key);
         let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
         let random = env.clone();
         config
@@ -308,7 +308,7 @@ fn server_config(
     let crypto =
         QuicServerConfig::try_from(server).map_err(|e| EndpointError::Tls(e.to_string()))?;
     let token_key =
-        ring::hkdf::Salt::new(ring::hkdf::HKDF_SHA256, &[]).extract(&env.random::<64>());
+        aws_lc_rs::hkdf::Salt::new(aws_lc_rs::hkdf::HKDF_SHA256, &[]).extract(&env.random::<64>());
     let mut config = quinn::ServerConfig::new(Arc::new(crypto), Arc::new(token_key));
     // Tokens for later connections would only save a round trip during an attack.
     let mut tokens = quinn::ValidationTokenConfig::default();

@@ -15,7 +15,7 @@
 //! object cannot stand for another.
 
 use super::keys::{Key, KeyId, Keys};
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use std::cell::RefCell;
 use std::io::Read;
 use zstd::bulk::Compressor;

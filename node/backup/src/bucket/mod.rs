@@ -140,7 +140,7 @@ pub enum BucketError {
     },
 }
 
-/// See the top of this file. Cheap to clone.
+/// Named objects in a store, with retries and checksums. Cheap to clone.
 #[derive(Clone)]
 pub struct Bucket {
     url: Arc<str>,

@@ -180,7 +180,7 @@ impl Line {
     }
 
     fn set_hashed(&self, key: &str, text: &str) {
-        let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+        let hash = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, text.as_bytes());
         self.set(&format!("{key}_sha256"), data_encoding::HEXLOWER.encode(hash.as_ref()));
         if self.audit.0.texts == Texts::Included {
             let beginning =

@@ -1,4 +1,5 @@
-//! Prometheus' text format, version 0.0.4, for figures that were counted elsewhere.
+//! Prometheus' text format, version 0.0.4, for figures that were counted elsewhere. The collector
+//! that prometheus-client needs for such figures is longer than this file.
 
 use beam_wire::Name;
 use beam_wire::message::metrics::{BOUNDS_US, Histogram};

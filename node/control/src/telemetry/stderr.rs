@@ -3,6 +3,9 @@
 //!
 //! A thread writes the lines. Those that find no room in its queue are counted, and the next line
 //! that is written says how many.
+//!
+//! The queue of tracing-appender is no substitute: if it is full when the process ends, it prints
+//! to stdout, which under systemd is the same journal.
 
 use beam_wire::env::Env;
 use std::io::{self, Write};

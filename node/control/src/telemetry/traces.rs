@@ -77,8 +77,6 @@ impl Exporter {
 /// A client for `http://` URLs. It has no root certificates, so that it also starts on a machine
 /// without any.
 pub fn plain_http() -> reqwest::blocking::ClientBuilder {
-    // The library demands a provider of cryptography even without TLS.
-    beam_wire::env::install_crypto_provider();
     reqwest::blocking::Client::builder().tls_certs_only([])
 }
 

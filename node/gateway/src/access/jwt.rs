@@ -5,9 +5,7 @@
 
 use crate::tokens::{Claim, Issuer};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use ring::signature::{
-    self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
-};
+use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey};
 use serde::Deserialize;
 use serde_json::Value;
 use std::time::Duration;
@@ -30,7 +28,7 @@ pub struct Jwt<'t> {
     header: Header,
     claims: Value,
     signed: &'t [u8],
-    signature: Vec<u8>,
+    signature: &'t str,
     /// An address or a number counts although the token does not say whether it is verified.
     pub trusts_contacts: bool,
 }
@@ -53,7 +51,7 @@ impl<'t> Jwt<'t> {
             header: serde_json::from_slice(&decode(header)?).ok()?,
             claims: serde_json::from_slice(&decode(claims)?).ok()?,
             signed: &text[..header.len() + 1 + claims.len()],
-            signature: decode(signature)?,
+            signature: str::from_utf8(signature).ok()?,
             trusts_contacts: false,
         })
     }
@@ -150,31 +148,17 @@ impl<'t> Jwt<'t> {
             return Err("the JWT is bound to a key (`cnf`), and only bearer tokens are supported");
         }
         let unsupported = "the JWT is not signed with RSA, ECDSA or Ed25519";
-        Algorithm::named(&self.header.alg).map(drop).ok_or(unsupported)
+        self.algorithm().map(drop).ok_or(unsupported)
     }
-}
 
-#[derive(Clone, Copy)]
-enum Algorithm {
-    Rsa(&'static RsaParameters),
-    /// With the name of its curve.
-    Curve(&'static str, &'static dyn VerificationAlgorithm),
-}
-
-impl Algorithm {
-    fn named(name: &str) -> Option<Algorithm> {
-        Some(match name {
-            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Algorithm::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
-            "ES384" => Algorithm::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
-            "EdDSA" | "Ed25519" => Algorithm::Curve("Ed25519", &signature::ED25519),
-            _ => return None,
-        })
+    /// Returns the algorithm of the header, if a public key can verify it.
+    fn algorithm(&self) -> Option<Algorithm> {
+        let algorithm = match self.header.alg.as_str() {
+            // RFC 9864 has given it this name.
+            "Ed25519" => Algorithm::EdDSA,
+            name => name.parse().ok()?,
+        };
+        (algorithm.family() != AlgorithmFamily::Hmac).then_some(algorithm)
     }
 }
 
@@ -185,12 +169,7 @@ struct Key {
     id: Option<String>,
     /// The only algorithm that it is for.
     algorithm: Option<String>,
-    material: Material,
-}
-
-enum Material {
-    Rsa(RsaPublicKeyComponents<Vec<u8>>),
-    Point { curve: String, bytes: Vec<u8> },
+    material: DecodingKey,
 }
 
 impl Keys {
@@ -224,18 +203,18 @@ impl Key {
         let bytes =
             |name: &str| BASE64_URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
         // Some issuers put a zero before a number whose first bit is set.
-        let number =
-            |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
-        let point = |bytes| Some(Material::Point { curve: text("crv")?.to_owned(), bytes });
+        let number = |name: &str| {
+            Some(Vec::from_iter(bytes(name)?.into_iter().skip_while(|byte| *byte == 0)))
+        };
         if text("use").is_some_and(|purpose| purpose != "sig") {
             return None;
         }
 
         let material = match text("kty")? {
-            "RSA" => Material::Rsa(RsaPublicKeyComponents { n: number("n")?, e: number("e")? }),
+            "RSA" => DecodingKey::from_rsa_raw_components(&number("n")?, &number("e")?),
             // The uncompressed form of SEC 1.
-            "EC" => point([vec![4], bytes("x")?, bytes("y")?].concat())?,
-            "OKP" => point(bytes("x")?)?,
+            "EC" => DecodingKey::from_ec_der(&[vec![4], bytes("x")?, bytes("y")?].concat()),
+            "OKP" if text("crv")? == "Ed25519" => DecodingKey::from_ed_der(&bytes("x")?),
             _ => return None,
         };
         Some(Key {
@@ -249,24 +228,18 @@ impl Key {
         if self.algorithm.as_ref().is_some_and(|only| *only != jwt.header.alg) {
             return false;
         }
-        match (&self.material, Algorithm::named(&jwt.header.alg)) {
-            (Material::Rsa(key), Some(Algorithm::Rsa(padding))) => {
-                key.verify(padding, jwt.signed, &jwt.signature).is_ok()
-            }
-            (Material::Point { curve, bytes }, Some(Algorithm::Curve(needed, algorithm)))
-                if curve == needed =>
-            {
-                UnparsedPublicKey::new(algorithm, bytes).verify(jwt.signed, &jwt.signature).is_ok()
-            }
-            _ => false,
-        }
+        let Some(algorithm) = jwt.algorithm() else { return false };
+        // The library refuses a key of another type or curve.
+        let verdict =
+            jsonwebtoken::crypto::verify(jwt.signature, jwt.signed, &self.material, algorithm);
+        matches!(verdict, Ok(true))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ring::signature::{Ed25519KeyPair, KeyPair};
+    use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
     use serde_json::json;
 
     fn pair(seed: u8) -> Ed25519KeyPair {

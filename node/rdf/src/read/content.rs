@@ -3,10 +3,10 @@
 //! A name stays in force unless the text clearly is something else. So a damaged line of N-Triples
 //! is still reported as that, and can be skipped.
 
+use super::lines::LineFormat;
 use super::statements::Statements;
 use super::{Format, OddTerms, lines};
 use beam_wire::env::Sizes;
-use oxrdfio::{RdfFormat, RdfParser};
 
 /// How much of a text is looked at: enough for a licence in comments.
 pub(super) const HEAD_BYTES: u64 = 64 << 10;
@@ -254,15 +254,11 @@ fn graph_of_line(line: &str) -> Option<bool> {
     if lines::has_quoted_triple(line) {
         // Without a graph, the line is Turtle of RDF 1.2, too.
         let quad =
-            lines::parse_star(&mut &*line, RdfFormat::NQuads, OddTerms::Keep, &mut Vec::new())
+            lines::parse_star(&mut &*line, LineFormat::NQuads, OddTerms::Keep, &mut Vec::new())
                 .ok()?;
         return quad.graph.map(|_| true);
     }
-    let quads = lines::parse_line(
-        &RdfParser::from_format(RdfFormat::NQuads),
-        line.as_bytes(),
-        &Sizes::default(),
-    );
+    let quads = lines::parse_line(LineFormat::NQuads, line.as_bytes(), &Sizes::default());
     Some(quads.ok()?.first()?.graph.is_some())
 }
 

@@ -7,7 +7,7 @@ use super::budget::Budget;
 use super::compression::{self, MAGIC_BYTES, peek, peek_until_error};
 use super::content::{self, Content, HEAD_BYTES};
 use super::labels::Labels;
-use super::lines::Lines;
+use super::lines::{LineFormat, Lines};
 use super::rdfjson::RdfJson;
 use super::records::{Layout, Records};
 use super::thrift::Thrift;
@@ -17,7 +17,6 @@ use super::{
 };
 use crate::format::Compression;
 use oxiri::Iri;
-use oxrdfio::RdfFormat;
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Seek};
 use std::ops::ControlFlow;
@@ -468,11 +467,11 @@ impl Documents {
         let budget = Budget::new(allowance.clone(), options);
         let parser: Box<dyn Parser> = match (format, evidence) {
             (Format::NTriples, Evidence::Name) => {
-                Box::new(Lines::new(RdfFormat::NTriples, may_be_star, text, options))
+                Box::new(Lines::new(LineFormat::NTriples, may_be_star, text, options))
             }
             // An export may have many triples before its first quad.
             (Format::NTriples | Format::NQuads, _) => {
-                Box::new(Lines::new(RdfFormat::NQuads, may_be_star, text, options))
+                Box::new(Lines::new(LineFormat::NQuads, may_be_star, text, options))
             }
             (Format::Turtle | Format::TriG, _) => {
                 let (has_graphs, warns) = (format == Format::TriG, may_be_star && !is_rdf_star);

@@ -11,7 +11,8 @@ use super::{admit, check, check_size, nesting, plain, too_large};
 use crate::{convert, star};
 use beam_wire::Term;
 use beam_wire::env::{Size, Sizes};
-use oxrdfio::{RdfFormat, RdfParser};
+use oxrdf::GraphName;
+use oxttl::{NQuadsParser, NTriplesParser, TurtleSyntaxError};
 use std::io::Read;
 
 /// Lines that are parsed at a time. Their facts are then still in the processor's cache when they
@@ -32,9 +33,44 @@ pub(super) struct Lines {
     syntax: Syntax,
 }
 
+/// A format with one fact in each line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LineFormat {
+    NTriples,
+    NQuads,
+}
+
+/// Whether the library checks IRIs and language tags.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    Strict,
+    Lenient,
+}
+
+impl LineFormat {
+    fn parse(
+        self,
+        text: &[u8],
+        checks: Checks,
+    ) -> Box<dyn Iterator<Item = Result<oxrdf::Quad, TurtleSyntaxError>> + '_> {
+        let is_lenient = checks == Checks::Lenient;
+        match self {
+            LineFormat::NQuads => {
+                let parser = NQuadsParser::new();
+                Box::new(if is_lenient { parser.lenient() } else { parser }.for_slice(text))
+            }
+            LineFormat::NTriples => {
+                let parser = NTriplesParser::new();
+                let triples = if is_lenient { parser.lenient() } else { parser }.for_slice(text);
+                Box::new(triples.map(|triple| Ok(triple?.in_graph(GraphName::DefaultGraph))))
+            }
+        }
+    }
+}
+
 #[derive(Clone, Copy)]
 struct Syntax {
-    format: RdfFormat,
+    format: LineFormat,
     /// The file declares no version of RDF, so `<< s p o >>` is a quoted triple.
     may_be_star: bool,
 }
@@ -62,7 +98,7 @@ pub(crate) struct Line<'t> {
 
 impl Lines {
     pub(super) fn new(
-        format: RdfFormat,
+        format: LineFormat,
         may_be_star: bool,
         text: Box<dyn Read + Send>,
         options: &Options,
@@ -188,7 +224,7 @@ impl<'t> Line<'t> {
     /// The texts of its terms, if it is a [`plain`] line.
     pub fn words(self) -> Option<plain::Words<'t>> {
         let short = str::from_utf8(self.text).ok().filter(|line| line.len() < PART_BYTES)?;
-        plain::words(short, self.syntax.format.supports_datasets())
+        plain::words(short, self.syntax.format == LineFormat::NQuads)
     }
 
     /// Calls `each` with its fact as the database gets it and the links of its quoted triples, or
@@ -211,7 +247,7 @@ impl<'t> Line<'t> {
         }
         let Syntax { format, may_be_star } = self.syntax;
         let place = |column| LineAndColumn { line: self.number, column };
-        let (column, message) = match parse_line(&RdfParser::from_format(format), line, sizes) {
+        let (column, message) = match parse_line(format, line, sizes) {
             Ok(quads) => return quads.into_iter().for_each(|quad| each(Ok(quad))),
             Err(error) => error,
         };
@@ -262,7 +298,7 @@ impl Parsed {
 /// strict parser is the better one.
 fn parse_leniently(
     line: &[u8],
-    format: RdfFormat,
+    format: LineFormat,
     odd_terms: OddTerms,
     sizes: &Sizes,
     repairs: &mut Vec<String>,
@@ -279,7 +315,7 @@ fn parse_leniently(
         return Err(None);
     }
 
-    let parser = RdfParser::from_format(format).lenient().for_slice(&*text);
+    let parser = format.parse(&text, Checks::Lenient);
     let quads = parser
         .map(|quad| admit(quad.ok()?, odd_terms, sizes, repairs).ok())
         .collect::<Option<_>>()
@@ -301,7 +337,7 @@ pub(super) fn has_quoted_triple(line: &str) -> bool {
 /// error, the text begins with its cause.
 pub(super) fn parse_star(
     rest: &mut &str,
-    format: RdfFormat,
+    format: LineFormat,
     odd_terms: OddTerms,
     repairs: &mut Vec<String>,
 ) -> Result<Quad, String> {
@@ -311,7 +347,7 @@ pub(super) fn parse_star(
         if let Term::Triple(triple) = &term { star::reifier(triple) } else { Ok(term) }
     };
     let fact = [term(rest)?, term(rest)?, term(rest)?];
-    let has_graph = format.supports_datasets() && !rest.trim_start().starts_with('.');
+    let has_graph = format == LineFormat::NQuads && !rest.trim_start().starts_with('.');
     let graph = has_graph.then(|| term(rest)).transpose()?;
 
     *rest = rest.trim_start();
@@ -332,8 +368,7 @@ pub(crate) fn parse_term(word: &str) -> Option<Term> {
     let line = format!("<x:> <x:> {word} .\n");
     let plain = plain::words(&line, false).and_then(|words| plain::term(words.fact[2]));
     plain.or_else(|| {
-        let quad =
-            RdfParser::from_format(RdfFormat::NTriples).lenient().for_slice(&line).next()?.ok()?;
+        let quad = LineFormat::NTriples.parse(line.as_bytes(), Checks::Lenient).next()?.ok()?;
         convert::from_oxrdf(quad.object).ok()
     })
 }
@@ -344,7 +379,7 @@ fn numbered(text: &[u8], first: u64, syntax: Syntax) -> impl Iterator<Item = Lin
 
 /// The fact of a line, if it has one; or the column of the first error and its message.
 pub(super) fn parse_line(
-    parser: &RdfParser,
+    format: LineFormat,
     line: &[u8],
     sizes: &Sizes,
 ) -> Result<Vec<Quad>, (u64, String)> {
@@ -352,11 +387,11 @@ pub(super) fn parse_line(
         return Err((1, nesting::message()));
     }
     let mut quads = Vec::new();
-    for quad in parser.clone().for_slice(line) {
+    for quad in format.parse(line, Checks::Strict) {
         match quad {
             Ok(quad) => quads.push(check(quad, sizes).map_err(|message| (1, message))?),
             Err(error) => {
-                let column = error.location().map_or(1, |at| at.start.column + 1);
+                let column = error.location().start.column + 1;
                 return Err((column, super::library_errors::of_line(&error.to_string())));
             }
         }

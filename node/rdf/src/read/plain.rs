@@ -182,7 +182,7 @@ fn language(tag: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use oxrdfio::{RdfFormat, RdfParser};
+    use crate::read::lines::{LineFormat, parse_line};
 
     fn parse(line: &str, has_graphs: bool) -> Option<Quad> {
         words(line, has_graphs)?.into_quad()
@@ -210,12 +210,11 @@ mod tests {
                     .iter()
                     .map(|change| format!("{}{change}{}\n", &line[..from], &line[to..]))
                 {
-                    for format in [RdfFormat::NTriples, RdfFormat::NQuads] {
-                        let Some(ours) = parse(&line, format.supports_datasets()) else { continue };
-                        let theirs = RdfParser::from_format(format)
-                            .for_slice(&line)
-                            .map(|quad| super::super::check(quad.ok()?, &Default::default()).ok());
-                        assert_eq!(theirs.collect::<Vec<_>>(), [Some(ours)], "{line:?}");
+                    for format in [LineFormat::NTriples, LineFormat::NQuads] {
+                        let has_graphs = format == LineFormat::NQuads;
+                        let Some(ours) = parse(&line, has_graphs) else { continue };
+                        let theirs = parse_line(format, line.as_bytes(), &Default::default());
+                        assert_eq!(theirs, Ok(vec![ours]), "{line:?}");
                     }
                 }
             }

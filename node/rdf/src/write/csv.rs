@@ -1,5 +1,5 @@
 //! Writes rows as CSV (SPARQL 1.2 Query Results CSV and TSV Formats; RFC 4180). The serializer of
-//! the library quotes only literals.
+//! the library quotes only literals, and the crate `csv` cannot quote a chosen cell.
 
 use beam_wire::Term;
 use std::borrow::Cow;

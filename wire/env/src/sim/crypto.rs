@@ -1,6 +1,6 @@
 //! Cryptography with seeded random numbers.
 //!
-//! ring always generates ephemeral keys with random numbers of the operating system. So that a
+//! The provider of rustls always generates ephemeral keys with its own random numbers. So that a
 //! simulation is reproducible, it has its own X25519 key exchange, by another library.
 
 use crate::random::RandomSource;
@@ -13,7 +13,7 @@ use rustls::{Error, NamedGroup};
 use std::sync::Arc;
 use x25519_dalek::{PublicKey, StaticSecret};
 
-/// The provider of ring, with seeded random numbers.
+/// The usual provider, with seeded random numbers.
 pub(crate) fn seeded_crypto(random: &RandomSource) -> Arc<CryptoProvider> {
     // rustls requires 'static. A simulated host leaks these few bytes at each start.
     let random: &'static RandomSource = Box::leak(Box::new(random.clone()));
@@ -21,7 +21,7 @@ pub(crate) fn seeded_crypto(random: &RandomSource) -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
         secure_random: random,
         kx_groups: vec![group],
-        ..crate::crypto::ring_provider()
+        ..rustls::crypto::aws_lc_rs::default_provider()
     })
 }
 
@@ -104,12 +104,12 @@ mod tests {
     }
 
     #[test]
-    fn the_seeded_key_exchange_is_compatible_with_ring() {
+    fn the_seeded_key_exchange_is_compatible_with_the_usual_one() {
         let ours = SeededX25519(RandomSource::seeded([7; 32])).start().unwrap();
-        let rings = rustls::crypto::ring::kx_group::X25519.start().unwrap();
-        let (our_key, ring_key) = (ours.pub_key().to_vec(), rings.pub_key().to_vec());
-        let a = ours.complete(&ring_key).unwrap();
-        let b = rings.complete(&our_key).unwrap();
+        let theirs = rustls::crypto::aws_lc_rs::kx_group::X25519.start().unwrap();
+        let (our_key, their_key) = (ours.pub_key().to_vec(), theirs.pub_key().to_vec());
+        let a = ours.complete(&their_key).unwrap();
+        let b = theirs.complete(&our_key).unwrap();
         assert_eq!(a.secret_bytes(), b.secret_bytes());
     }
 }

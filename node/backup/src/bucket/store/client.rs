@@ -21,7 +21,6 @@ pub fn build(
     bucket: &str,
     settings: &Settings,
 ) -> Result<Box<dyn Client>, String> {
-    beam_wire::env::install_crypto_provider();
     // `Bucket` retries by itself.
     let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     match provider {
