@@ -9,6 +9,7 @@ mod table;
 
 use super::place::PlaceChecker;
 use super::readiness::Readiness;
+use crate::storage::error::StoreError;
 use crate::storage::marker_file::MarkerFile;
 use beam_disk::Disk;
 use beam_wire::env::{Env, Watched};
@@ -45,8 +46,9 @@ pub(super) struct KnownBackups {
     disk: Arc<dyn Disk>,
     opened: Instant,
     known: Watched<Table>,
-    /// When the file was last written. The lock is held during each write.
-    saved: Mutex<Instant>,
+    /// When the files were last written; none if that has failed. The lock is held during each
+    /// write.
+    saved: Arc<Mutex<Option<Instant>>>,
 }
 
 impl KnownBackups {
@@ -69,7 +71,7 @@ impl KnownBackups {
             disk,
             opened: env.now(),
             known,
-            saved: Mutex::new(env.now()),
+            saved: Arc::new(Mutex::new(Some(env.now()))),
         }
     }
 
@@ -231,24 +233,31 @@ impl KnownBackups {
     }
 
     async fn save(&self, save: Save) -> Result<(), CallError> {
-        let mut saved = self.saved.lock().await;
-        if save == Save::Later && self.env.now() < *saved + SAVE_EVERY {
+        let mut saved = self.saved.clone().lock_owned().await;
+        let now = self.env.now();
+        if save == Save::Later && saved.is_some_and(|saved| now < saved + SAVE_EVERY) {
             return Ok(());
         }
-        *saved = self.env.now();
+        // After a failure, a repeated update finds its change in memory, and must write it anyway.
+        *saved = None;
 
         let disk = self.disk.clone();
         let table = self.known.read(Table::clone);
-        let write = move || {
+        // The write keeps the lock, because it goes on if the caller is gone.
+        let write = move || -> Result<_, StoreError> {
             if !table.ownerships.is_empty() {
                 fence::FILE.write(&*disk, &table.ownerships)?;
             }
-            FILE.write(&*disk, &table.reports)
+            FILE.write(&*disk, &table.reports)?;
+            Ok(saved)
         };
-        let failed = |why| {
+        let failed = |why: StoreError| {
             CallError::elsewhere(Code::Storage, format!("cannot save the list of backups: {why}"))
         };
-        self.env.blocking(write).await.map_err(failed)
+        let mut saved = self.env.blocking(write).await.map_err(failed)?;
+        self.disk.settled().await.map_err(|why| failed(why.into()))?;
+        *saved = Some(now);
+        Ok(())
     }
 
     fn now(&self) -> Now {
@@ -270,4 +279,26 @@ fn read<T: DeserializeOwned + Default>(file: &MarkerFile, disk: &dyn Disk) -> T 
         None
     });
     found.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_disk::sim::{SimDisk, SimDiskOptions};
+    use beam_wire::env::sim::SimWorld;
+
+    #[test]
+    fn an_update_that_is_repeated_after_a_failed_write_is_saved() {
+        SimWorld::run(1, async |world| {
+            let env = world.env("log");
+            let disk = SimDisk::new(&env, SimDiskOptions::default());
+            let backups = KnownBackups::open(&env, Arc::new(disk.clone())).await;
+
+            disk.fail_syncs(true);
+            assert_eq!(backups.save(Save::Now).await.unwrap_err().code, Code::Storage);
+            disk.fail_syncs(false);
+            backups.save(Save::Later).await.unwrap();
+            assert!(disk.list().unwrap().iter().any(|name| name == FILE.name));
+        });
+    }
 }
