@@ -6,7 +6,6 @@ export CARGO_TERM_COLOR=never
 
 # Tests of real processes often wait, so one thread more than there are cores keeps these busy.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 1))}
-export NEXTEST_TEST_THREADS=$RUST_TEST_THREADS
 # With CI=true, a skipped test fails. A plain clone has no ../shared, and skips the tests that need it.
 if [[ -d ../shared/w3c && -z ${CI:-} ]]; then
     # Cargo does not build incrementally with CI=true, and so would not share the build of `cargo test`.
@@ -35,17 +34,7 @@ step() { # NAME COMMAND...
     return "$status"
 }
 
-# Puts a program of conda-forge on PATH, and installs it below target/tools/ at its first use.
-from_conda() { # PACKAGE VERSION
-    local prefix=$PWD/target/tools/$1-$2
-    PATH=$prefix/bin:$PATH
-    [[ -d $prefix/bin ]] || micromamba create --quiet --yes --no-deps --root-prefix "$PWD/target/tools/mamba" --prefix "$prefix" \
-        --override-channels --channel conda-forge "$1==$2"
-}
-
-# Runs tests of the workspace, each in a process of its own. `.config/nextest.toml` has their time limit.
-nextest() { # OPTION...
-    command -v cargo-nextest >/dev/null || from_conda cargo-nextest 0.9.132 || return
-    # Bash lets a background command ignore SIGINT, which some tests send.
-    env --default-signal=INT,QUIT cargo nextest run --locked --no-fail-fast "$@" </dev/null
+# `cargo test`, with the time of each test, and with a limit for each test program.
+timed_tests() { # ARGUMENT OF cargo test...
+    cargo test --locked --no-fail-fast --config "target.'cfg(all())'.runner = '$PWD/.ci/timed'" "$@"
 }

@@ -14,7 +14,6 @@
 pub mod env;
 pub mod load;
 pub mod message;
-pub mod mutant;
 pub mod probe;
 pub mod quic;
 pub mod resilience;

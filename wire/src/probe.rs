@@ -1,14 +1,15 @@
-//! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it can plant
-//! there.
+//! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it or a
+//! test can plant there.
 //!
 //! Without the feature `probe`, which only the simulator and tests turn on, all functions here do
 //! nothing, and the compiler removes the code of the bugs. With it, they still do nothing until a
-//! thread sets its [`Observer`].
+//! thread sets its [`Observer`], or the variable `BEAM_BUG` names a bug.
 
 use crate::message::log::Entry;
 use crate::{Epoch, LogIndex};
 use std::cell::OnceCell;
 use std::rc::Rc;
+use std::sync::LazyLock;
 
 macro_rules! listed {
     ($(#[$about:meta])+ $kind:ident { $($(#[doc = $doc:literal])+ $name:ident,)+ }) => {
@@ -24,10 +25,10 @@ macro_rules! listed {
         }
     };
 }
-pub(crate) use listed;
 
 listed! {
-    /// A mistake that the simulator must find. `beam-sim --find` searches a seed for each.
+    /// A mistake that one story of the simulator, or one test, must find. `.ci/long bugs` plants
+    /// each.
     Bug {
         /// A view without `view.txt` counts as discarded, and its files are deleted.
         AbsenceTakenForDiscard,
@@ -167,6 +168,23 @@ listed! {
         RoomOfAnyLogNode,
         /// A rebuilt log node keeps its old files although its disk is full.
         OldLogFillsDisk,
+        /// A sort under OFFSET and LIMIT keeps only as many rows as the limit.
+        TopKIgnoresOffset,
+        /// DISTINCT runs before a sort although the sort reads variables that are not selected.
+        DistinctBeforeAnySort,
+        /// The rows of a morsel overtake those of an earlier one.
+        MorselOvertakes,
+        /// A split query is finished without the rows of its last range.
+        LastRangeLost,
+        /// When several threads note the writes of an entry, only the first share reaches the hash
+        /// of the verdicts.
+        DividedWritesUnhashed,
+        /// A merge drops a term that the rows of another segment need.
+        LentTermDropped,
+        /// The gateway lets a token read a graph that its list does not name.
+        ReadListUnchecked,
+        /// The gateway checks `If-Match` when a write begins, but not at its commit.
+        PreconditionNotCommitted,
     }
 }
 
@@ -193,9 +211,9 @@ listed! {
         /// A log node has answered a linearizable read without asking another.
         ReadLocally,
         /// A log node has found that its clock and the leader's differ in speed.
-        ClockSpeedDoubted,
+        ClockSpeedDiffers,
         /// A log node has found that its wall clock or the leader's is beyond `clock_error`.
-        WallClockDoubted,
+        WallClockDiffers,
         /// A linearizable read was confirmed by the leader, because the voters did not agree.
         ReadConfirmedByLeader,
         /// A view has deleted facts of segments while it merged them.
@@ -282,9 +300,19 @@ fn with<T: Default>(tell: impl FnOnce(&dyn Observer) -> T) -> T {
 }
 
 /// Whether the code must make this mistake.
+///
+/// # Panics
+/// In a test build, if `BEAM_BUG` names no bug.
 #[inline(always)]
 pub fn is_planted(bug: Bug) -> bool {
-    with(|observer| observer.is_planted(bug))
+    static OF_PROCESS: LazyLock<Option<Bug>> = LazyLock::new(|| {
+        let name = std::env::var("BEAM_BUG").ok()?;
+        let named = Bug::ALL.iter().find(|bug| format!("{bug:?}") == name);
+        Some(*named.expect("BEAM_BUG names a variant of `Bug`"))
+    });
+    // A release of the whole workspace has probes, too, and must not obey the variable.
+    let is_test_build = IS_ON && cfg!(debug_assertions);
+    (is_test_build && *OF_PROCESS == Some(bug)) || with(|observer| observer.is_planted(bug))
 }
 
 /// Counts a branch.

@@ -5,7 +5,7 @@ use crate::http::problem::Problem;
 use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_engine::graph_name;
 use beam_wire::database::Grant;
-use beam_wire::mutant::{Mutant, is_mutated};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{ClientRole, DatabaseName, Term};
 
 /// A right that is not about one graph of the caller's choice.
@@ -111,7 +111,7 @@ impl Caller {
         if matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH) {
             self.check_settings()?;
         }
-        if is_mutated(Mutant::ReadListUnchecked) {
+        if is_planted(Bug::ReadListUnchecked) {
             return Ok(());
         }
         self.check_graph("read", self.read.as_ref(), graph)

@@ -12,7 +12,7 @@ use beam_wire::env::{Env, Size};
 use beam_wire::message::query::{ResultChunk, Wanted};
 use beam_wire::message::request::{QueryBody, ViewEvaluate};
 use beam_wire::message::split::{Offer, Split, SplitReply};
-use beam_wire::mutant::{Mutant, is_mutated};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, codec};
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -88,7 +88,7 @@ impl Sources {
         });
         match try_join_all(asked).await {
             Ok(mut answers) => {
-                if is_mutated(Mutant::LastRangeLost) {
+                if is_planted(Bug::LastRangeLost) {
                     answers.pop();
                 }
                 let (rows, facts): (Vec<_>, Vec<u64>) = answers.into_iter().unzip();

@@ -12,7 +12,7 @@ use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_functions::Aggregate;
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
-use beam_wire::mutant::{Mutant, is_mutated};
+use beam_wire::probe::{Bug, is_planted};
 use oxrdf::Variable;
 use std::collections::HashSet;
 
@@ -44,7 +44,7 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::DistinctBeforeSort)
             && let Pattern::Project(inner, variables) = pattern
             && let Pattern::OrderBy(inner, keys) = &**inner
-            && (are_selected(keys, variables) || is_mutated(Mutant::DistinctBeforeAnySort))
+            && (are_selected(keys, variables) || is_planted(Bug::DistinctBeforeAnySort))
         {
             let block = if self.survey(pattern).is_some() {
                 self.pattern(&Pattern::Distinct(
@@ -106,7 +106,7 @@ impl Compiler<'_> {
                 && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
             {
                 sort.limit = skip.saturating_add(take);
-                if is_mutated(Mutant::TopKIgnoresOffset) {
+                if is_planted(Bug::TopKIgnoresOffset) {
                     sort.limit = take;
                 }
                 match &mut **input {

@@ -11,7 +11,7 @@ use crate::pipeline::precondition::{Precondition, Subject};
 use crate::pipeline::read::{Session, resolve};
 use beam_client::{BulkTransaction, ClientError, Condition, Effect, Notice, Statement};
 use beam_wire::command::AccessPath;
-use beam_wire::mutant::{Mutant, is_mutated};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::{Code, Position, TransactionId, Version};
 use hyper::StatusCode;
@@ -29,14 +29,14 @@ pub struct Write<'a> {
 }
 
 /// What the latest version means for a write.
-pub struct Look {
+pub struct Observation {
     pub version: Version,
     earlier: Option<Earlier>,
     /// What its preconditions rely on, and since when.
     unchanged: Option<(Version, AccessPath)>,
 }
 
-impl Look {
+impl Observation {
     /// Whether an earlier request with the same key is committed, so that nothing will be written.
     pub fn is_repeat(&self) -> bool {
         self.earlier.is_some()
@@ -86,17 +86,18 @@ impl<'a> Write<'a> {
     }
 
     /// Checks that no recovery has lost what the session has seen. Returns the id of the
-    /// transaction, and the first look.
-    pub async fn begin(&mut self) -> Result<(TransactionId, Look), Problem> {
+    /// transaction, and the first observation.
+    pub async fn begin(&mut self) -> Result<(TransactionId, Observation), Problem> {
         if let Some(seen) = self.session.0 {
             resolve(self.exchange, Position::AtLeast(seen)).await?;
         }
-        let look = self.look().await?;
-        let new = || TransactionId::new(look.version.index, self.exchange.env().random_u128());
-        Ok((self.key.as_ref().and_then(|key| key.id).unwrap_or_else(new), look))
+        let observation = self.observe().await?;
+        let new =
+            || TransactionId::new(observation.version.index, self.exchange.env().random_u128());
+        Ok((self.key.as_ref().and_then(|key| key.id).unwrap_or_else(new), observation))
     }
 
-    async fn look(&mut self) -> Result<Look, Problem> {
+    async fn observe(&mut self) -> Result<Observation, Problem> {
         let now = self.exchange.known.confirmed(&self.exchange.client()?).await?;
         let earlier = match &self.key {
             None => None,
@@ -112,16 +113,16 @@ impl<'a> Write<'a> {
         } else {
             None
         };
-        if is_mutated(Mutant::PreconditionNotCommitted) {
-            return Ok(Look { version: now.version, earlier, unchanged: None });
+        if is_planted(Bug::PreconditionNotCommitted) {
+            return Ok(Observation { version: now.version, earlier, unchanged: None });
         }
-        Ok(Look { version: now.version, earlier, unchanged })
+        Ok(Observation { version: now.version, earlier, unchanged })
     }
 
     /// Commits the change, unless an earlier request has.
     pub async fn commit(
         &mut self,
-        mut look: Look,
+        mut observation: Observation,
         mut change: Attempted<'_>,
         record: Record,
         timeout: Duration,
@@ -133,10 +134,12 @@ impl<'a> Write<'a> {
         // Once an attempt may be committed, no later error shows that nothing was changed.
         let mut unknown: Option<Problem> = None;
         loop {
-            if let Some(earlier) = look.earlier {
-                return self.repeat(earlier, look.version, record).await;
+            if let Some(earlier) = observation.earlier {
+                return self.repeat(earlier, observation.version, record).await;
             }
-            let error = match self.attempt(&look, &mut change, &record, deadline - env.now()).await
+            let error = match self
+                .attempt(&observation, &mut change, &record, deadline - env.now())
+                .await
             {
                 Ok(written) => return Ok(written),
                 Err(error) => error,
@@ -154,7 +157,8 @@ impl<'a> Write<'a> {
             let may_have_lost_race =
                 self.key.is_some() && problem.status.is_client_error() && !is_conflict;
             if may_have_lost_race
-                && let Ok(Look { earlier: Some(earlier), version, .. }) = self.look().await
+                && let Ok(Observation { earlier: Some(earlier), version, .. }) =
+                    self.observe().await
             {
                 return self.repeat(earlier, version, record).await;
             }
@@ -165,8 +169,9 @@ impl<'a> Write<'a> {
                 self.precondition.note_conflict();
             }
             env.sleep(wait).await;
-            look = self.look().await.map_err(|problem| unknown.clone().unwrap_or(problem))?;
-            if env.now() >= deadline && !look.is_repeat() {
+            observation =
+                self.observe().await.map_err(|problem| unknown.clone().unwrap_or(problem))?;
+            if env.now() >= deadline && !observation.is_repeat() {
                 return Err(unknown.unwrap_or(problem));
             }
         }
@@ -174,14 +179,14 @@ impl<'a> Write<'a> {
 
     async fn attempt(
         &self,
-        look: &Look,
+        observation: &Observation,
         change: &mut Attempted<'_>,
         record: &Record,
         timeout: Duration,
     ) -> Result<Committed, ClientError> {
         let condition = Condition {
-            since: look.unchanged.map_or(look.version, |(since, _)| since),
-            reads: look.unchanged.iter().map(|(_, path)| path.hash()).collect(),
+            since: observation.unchanged.map_or(observation.version, |(since, _)| since),
+            reads: observation.unchanged.iter().map(|(_, path)| path.hash()).collect(),
             receipt: self.key.as_ref().map(|key| key.receipt(self.exchange.env(), record)),
         };
         let written = |version| Committed { record: Some(*record), ..Committed::at(version) };

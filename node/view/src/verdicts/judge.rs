@@ -25,7 +25,6 @@ use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
-use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{DatabaseId, LogIndex, SetHash, TermId, TransactionId};
 use std::collections::{HashMap, VecDeque};
@@ -607,7 +606,7 @@ impl VerdictState {
             true => self.threads.cores.map(written.chunks(task_facts), note),
             false => written.chunks(task_facts).map(note).collect(),
         };
-        if is_mutated(Mutant::DividedWritesUnhashed) {
+        if is_planted(Bug::DividedWritesUnhashed) {
             changes.truncate(1);
         }
         changes.into_iter().for_each(|change| self.hash += change);

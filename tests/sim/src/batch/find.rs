@@ -12,10 +12,14 @@ use std::ops::ControlFlow::Continue;
 use std::process::ExitCode;
 use std::sync::Mutex;
 
-/// Searches for these bugs, or for all if none is named. Prints one line for each.
+/// Searches for these bugs, or for all that a story finds if none is named. Prints one line for
+/// each.
 pub fn run(args: &Args, bugs: &[Bug], jobs: usize) -> Result<ExitCode> {
-    let bugs = if bugs.is_empty() { Bug::ALL } else { bugs };
     let search = Search { args, stories: Story::all()?, passed: Mutex::default() };
+    let mut bugs = bugs.to_vec();
+    if bugs.is_empty() {
+        bugs.extend(Bug::ALL.iter().filter(|bug| search.story_of(**bug).is_some()));
+    }
     let missed = Mutex::new(Vec::new());
     in_parallel(jobs, bugs.iter().copied(), |bug| {
         if !search.finds(bug)? {
@@ -42,9 +46,12 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    fn story_of(&self, bug: Bug) -> Option<&Story> {
+        self.stories.iter().find(|story| story.seed_that_found(bug).is_some())
+    }
+
     fn finds(&self, bug: Bug) -> Result<bool> {
-        let own_story = || self.stories.iter().find(|story| story.seed_that_found(bug).is_some());
-        let story = self.args.story.as_ref().or_else(own_story);
+        let story = self.args.story.as_ref().or_else(|| self.story_of(bug));
         let story = story
             .with_context(|| format!("no story has {bug:?} in `finds`: choose one with --story"))?;
 

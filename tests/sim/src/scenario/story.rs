@@ -235,13 +235,4 @@ mod tests {
         missing.retain(|name| !reached.contains(name));
         assert!(missing.is_empty(), "no story in {FOLDER} must reach {missing:?}");
     }
-
-    #[test]
-    fn every_planted_bug_has_one_story() {
-        let stories = Story::all().unwrap();
-        for &bug in Bug::ALL {
-            let count = stories.iter().filter(|story| story.seed_that_found(bug).is_some()).count();
-            assert_eq!(count, 1, "one story in {FOLDER} must have {bug:?} in `finds`");
-        }
-    }
 }

@@ -15,7 +15,7 @@ use crate::limits::lock;
 use crate::limits::memory::Held;
 use crate::rows::batch::Batch;
 use beam_cores::Work;
-use beam_wire::mutant::{Mutant, is_mutated};
+use beam_wire::probe::{Bug, is_planted};
 use futures::stream::{self, Stream, StreamExt};
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -185,7 +185,7 @@ impl<'a, T: Output> Queue<'a, T> {
     /// The next output in order. If that is pending, the leader works, and then asks again.
     fn next_output(&self) -> Poll<Option<Result<T>>> {
         let mut state = lock(&self.state);
-        if is_mutated(Mutant::MorselOvertakes)
+        if is_planted(Bug::MorselOvertakes)
             && let Some(slot) = state.slots.iter_mut().rfind(|slot| !slot.outputs.is_empty())
             && let Some(output) = slot.outputs.pop_front()
         {
