@@ -5,9 +5,9 @@
 //! its graph.
 
 use crate::figures::Figures;
+use crate::interleaved::{RATE_TURN, in_turns};
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::{RATE_TURN, in_turns};
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_client::{Builder, Client, Position, Statement, Term};

@@ -7,10 +7,10 @@
 use crate::dataset::Dataset;
 use crate::facts::terms;
 use crate::figures::Figures;
+use crate::interleaved::{in_turns, median};
 use crate::loaded::Beam;
 use crate::logs::three_logs;
 use crate::operator;
-use crate::turns::{in_turns, median};
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_client::{Builder, Client, Position, Version, is_serving};

@@ -4,9 +4,9 @@
 
 use crate::facts::terms;
 use crate::figures::Figures;
+use crate::interleaved::in_turns;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::in_turns;
 use crate::usage::{now, peak_mib, resident_mib};
 use anyhow::{Context, Result, ensure};
 use beam_client::{

@@ -6,10 +6,10 @@
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
+use crate::interleaved::{RATE_TURN, Series, in_turns};
 use crate::loaded::Beam;
 use crate::logs::three_logs;
 use crate::peers::Peer;
-use crate::turns::{RATE_TURN, Series, in_turns};
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
 use beam_wire::env::Env;

@@ -6,9 +6,9 @@
 
 use crate::figures::Figures;
 use crate::http_client::HttpClient;
+use crate::interleaved::in_turns;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::in_turns;
 use crate::way::lookups;
 use anyhow::{Context, Result, ensure};
 use beam_wire::env::Env;

@@ -7,9 +7,9 @@
 
 use crate::facts::mix;
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::{Beam, load_quads};
 use crate::logs::three_logs;
-use crate::turns::median;
 use crate::university::inference::ask;
 use anyhow::{Result, ensure};
 use beam_client::{Builder, Inference, Position, Term};

@@ -6,9 +6,9 @@
 use crate::facts::mix;
 use crate::figures::Figures;
 use crate::http_client::HttpClient;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::median;
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use tokio::net::TcpStream;

@@ -7,7 +7,7 @@
 
 use crate::entries::Appended;
 use crate::figures::Figures;
-use crate::turns::median;
+use crate::interleaved::median;
 use crate::usage::now;
 use anyhow::{Context, Result, ensure};
 use beam_log::types::LogTypes;

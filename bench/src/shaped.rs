@@ -5,9 +5,9 @@
 //! only one has shapes.
 
 use crate::figures::Figures;
+use crate::interleaved::in_turns;
 use crate::loaded::{Beam, load_quads};
 use crate::logs::three_logs;
-use crate::turns::in_turns;
 use crate::usage::cpu_seconds;
 use anyhow::{Result, ensure};
 use beam_client::{ClientError, SHAPES_GRAPH};

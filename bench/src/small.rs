@@ -3,8 +3,8 @@
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
+use crate::interleaved::{RATE_TURN, Series, in_turns};
 use crate::peers::{Peer, Server};
-use crate::turns::{RATE_TURN, Series, in_turns};
 use crate::usage::{cpu_seconds, now, wait_for_rest};
 use crate::way::{Way, lookups};
 use anyhow::Result;

@@ -7,9 +7,9 @@
 
 use crate::facts::mix;
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::median;
 use crate::usage::now;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Analyzer, Position, Term};

@@ -3,9 +3,9 @@
 
 use super::Args;
 use crate::figures::Figures;
+use crate::interleaved::{in_turns, median};
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::{in_turns, median};
 use crate::usage::{cpu_seconds, now, open_files, resident_mib};
 use anyhow::{Result, ensure};
 use beam_client::Position;

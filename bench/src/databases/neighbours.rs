@@ -6,6 +6,7 @@
 
 use super::Args;
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::{Beam, load_file};
 use crate::logs::three_logs;
 use crate::query::broad::answer::Answer;
@@ -13,7 +14,6 @@ use crate::query::broad::population::Population;
 use crate::query::broad::template::Template;
 use crate::query::broad::write_facts;
 use crate::query::geometric_mean;
-use crate::turns::median;
 use crate::usage::now;
 use crate::way::{Connection, Way};
 use anyhow::{Context, Result, bail};

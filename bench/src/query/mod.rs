@@ -19,10 +19,10 @@ mod workload;
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
+use crate::interleaved::{RATE_TURN, in_turns};
 use crate::loaded::Beam;
 use crate::logs::three_logs;
 use crate::peers::{Peer, Programs};
-use crate::turns::{RATE_TURN, in_turns};
 use crate::usage::now;
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};

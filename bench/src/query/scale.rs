@@ -8,9 +8,9 @@
 use super::geometric_mean;
 use super::workload::{Case, Workload};
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs;
-use crate::turns::median;
 use crate::usage::{cpu_seconds, loopback_bytes, own_cpu_seconds, written_bytes};
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;

@@ -5,7 +5,7 @@
 use super::{Args, LOOKUP_TURNS, Query, ask_all, start, time};
 use crate::dataset::Dataset;
 use crate::figures::Figures;
-use crate::turns::{RATE_TURN, in_turns};
+use crate::interleaved::{RATE_TURN, in_turns};
 use crate::way::Way;
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;

@@ -11,10 +11,10 @@ mod queries;
 mod world;
 
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
 use crate::query::geometric_mean;
-use crate::turns::median;
 use crate::usage::now;
 use crate::way::{Connection, Way};
 use anyhow::{Context, Result, bail, ensure};

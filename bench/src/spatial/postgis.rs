@@ -4,8 +4,8 @@
 use super::protocol::{Session, USER};
 use super::queries::{Draws, Kind};
 use super::world::{Feature, World};
+use crate::interleaved::median;
 use crate::peers::run;
-use crate::turns::median;
 use crate::usage::now;
 use anyhow::{Context, Result};
 use beam_server::local::ports::free_address;

@@ -6,9 +6,9 @@
 
 use super::{DEPARTMENTS, PREFIX, count_facts, generate};
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::median;
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_client::{Inference, Position, Row};

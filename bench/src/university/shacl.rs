@@ -5,9 +5,9 @@
 
 use super::{PREFIX, count_facts, generate};
 use crate::figures::Figures;
+use crate::interleaved::median;
 use crate::loaded::Beam;
 use crate::logs::three_logs;
-use crate::turns::median;
 use crate::usage::now;
 use crate::wan::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use crate::wan::profile::Profile;

@@ -4,7 +4,7 @@
 use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use super::profile::Profile;
 use crate::figures::Figures;
-use crate::turns::median;
+use crate::interleaved::median;
 use anyhow::Result;
 use beam_client::Client;
 use beam_load::list::{List, REPAIRED};

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
-/// See the top of this file. Its clones share one descriptor.
+/// A file without redb's locks. Its clones share one descriptor.
 #[derive(Clone, Debug)]
 pub(crate) struct PlainFile(pub Arc<File>);
 

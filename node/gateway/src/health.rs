@@ -21,7 +21,7 @@ use std::time::Duration;
 /// How long the cluster may take. HAProxy waits 2 s for a check.
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// See the top of this file.
+/// Answers the health checks of load balancers.
 pub struct Health {
     client: Client,
     drain: Arc<Drain>,

@@ -14,7 +14,7 @@
 //!   holds at its commit;
 //! - a token reaches only its databases, and cannot tell whether others exist or have had their
 //!   names;
-//! - one token and one database each get only a [`share`] of what is scarce;
+//! - one token and one database each get only a [`quota`] of what is scarce;
 //! - a request ends within two seconds when its caller loses its rights, and no commit begins after
 //!   that;
 //! - memory does not grow with a result or an upload, but one statement or JSON-LD document is
@@ -40,12 +40,12 @@ mod monitor;
 pub mod page;
 mod pipeline;
 mod protocols;
+mod quota;
 mod rights;
 pub mod routes;
 pub mod scrape;
 pub mod server;
 pub mod settings;
-mod share;
 pub mod site;
 pub mod tls;
 pub mod tokens;

@@ -1,6 +1,6 @@
 //! Divides the memory that a gateway may take in a container.
 
-use crate::share::{Shares, Work};
+use crate::quota::{Quotas, Work};
 use beam_client::TEXT_BYTES_MAX;
 use beam_engine::{MEMORY_BYTES, Pool};
 
@@ -15,7 +15,7 @@ const UPLOAD_BYTES_MIN: u64 = 8 << 20;
 
 /// The budgets of a gateway.
 pub struct Budgets {
-    pub shares: Shares,
+    pub quotas: Quotas,
     pub texts: Pool,
     /// The most memory of one upload, if that is less than usual.
     pub upload_bytes: Option<u64>,
@@ -26,7 +26,7 @@ impl Budgets {
     pub fn within(limit_bytes: Option<u64>) -> Budgets {
         let Some(limit_bytes) = limit_bytes else {
             return Budgets {
-                shares: Shares::new(Work::in_all),
+                quotas: Quotas::new(Work::in_all),
                 texts: Pool::default(),
                 upload_bytes: None,
             };
@@ -35,13 +35,13 @@ impl Budgets {
         let uploads_bytes = limit_bytes - 2 * texts_bytes;
         let upload_bytes =
             (uploads_bytes / UPLOADS_MIN).clamp(UPLOAD_BYTES_MIN, MEMORY_BYTES as u64);
-        let places = |work: Work| match work {
+        let slots = |work: Work| match work {
             Work::Upload => ((uploads_bytes / upload_bytes) as usize).clamp(1, work.in_all()),
             Work::LongText => ((texts_bytes / LONG_TEXT_BYTES) as usize).clamp(1, work.in_all()),
             _ => work.in_all(),
         };
         Budgets {
-            shares: Shares::new(places),
+            quotas: Quotas::new(slots),
             texts: Pool::limited(texts_bytes as usize),
             upload_bytes: Some(upload_bytes).filter(|bytes| *bytes < MEMORY_BYTES as u64),
         }
@@ -55,8 +55,8 @@ mod tests {
     #[test]
     fn all_uploads_together_fit_into_the_limit() {
         let uploads = |limit_mib: u64| {
-            let Budgets { shares, upload_bytes, .. } = Budgets::within(Some(limit_mib << 20));
-            (shares.places(Work::Upload), upload_bytes.map(|bytes| bytes >> 20))
+            let Budgets { quotas, upload_bytes, .. } = Budgets::within(Some(limit_mib << 20));
+            (quotas.slots(Work::Upload), upload_bytes.map(|bytes| bytes >> 20))
         };
         assert_eq!(
             [32, 1024, 8192, 1 << 20].map(uploads),
@@ -66,8 +66,8 @@ mod tests {
 
     #[test]
     fn all_long_texts_together_fit_into_the_limit() {
-        let places =
-            |limit_mib: u64| Budgets::within(Some(limit_mib << 20)).shares.places(Work::LongText);
-        assert_eq!([32, 1024, 8192].map(places), [1, 3, 5]);
+        let slots =
+            |limit_mib: u64| Budgets::within(Some(limit_mib << 20)).quotas.slots(Work::LongText);
+        assert_eq!([32, 1024, 8192].map(slots), [1, 3, 5]);
     }
 }

@@ -37,7 +37,7 @@ const DATABASES_WITHIN: Duration = Duration::from_secs(2);
 /// The metric that counts the facts of all databases.
 const FACTS_METRIC: &str = "beam_view_facts";
 
-/// See the top of this file.
+/// Gathers the state of the cluster for Prometheus and the cluster page.
 pub struct Monitor {
     client: Client,
     metrics_client: Client,

@@ -252,7 +252,7 @@ impl Appends {
     fn has_just_lost_majority(&self) -> bool {
         let now = self.group.env.now();
         let options = &self.group.options;
-        let answers = self.leadership.answers();
+        let answers = self.leadership.acks();
         !answers.has_majority(now, options.unheard_after())
             && answers.has_majority(now, self.group.timers().election_max)
     }
@@ -262,7 +262,7 @@ impl Appends {
     fn has_working_leader(&self) -> bool {
         let within = self.group.timers().election_max * 2;
         match self.group.is_leader() {
-            true => self.leadership.answers().has_majority(self.group.env.now(), within),
+            true => self.leadership.acks().has_majority(self.group.env.now(), within),
             false => self.leadership.silence() < within,
         }
     }

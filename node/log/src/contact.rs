@@ -44,7 +44,7 @@ impl Contact {
         let Contact { group, readiness, leadership, transfers, .. } = self;
         let has_leader = match group.leader() {
             Leader::ThisNode => {
-                leadership.answers().has_majority(group.env.now(), group.options.unheard_after())
+                leadership.acks().has_majority(group.env.now(), group.options.unheard_after())
             }
             Leader::Other { .. } => {
                 leadership.silence() < group.options.missed_after()

@@ -18,14 +18,14 @@ use super::truncate::Truncation;
 use crate::consensus::bootstrap::Bootstrapper;
 use crate::consensus::commits::Commits;
 use crate::consensus::demand::{Demands, Requests};
+use crate::consensus::failover::Failover;
 use crate::consensus::group::Group;
-use crate::consensus::heartbeat::Keepalives;
+use crate::consensus::keepalives::Keepalives;
 use crate::consensus::leader_placement::LeaderPlacement;
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::consensus::receive::Receive;
 use crate::consensus::stall::Stalls;
-use crate::consensus::succession::Succession;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::tuning::{TimerWarnings, Tuning};
 use crate::consensus::voter_reports::VoterReports;
@@ -57,7 +57,7 @@ pub(super) struct Log {
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
     pub commits: Arc<Commits>,
-    pub succession: Arc<Succession>,
+    pub failover: Arc<Failover>,
     pub outage: Arc<Outage>,
     pub local_reads: LocalReads,
     pub voter_reports: Arc<VoterReports>,
@@ -172,7 +172,7 @@ impl Log {
             leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
             commits: self.commits.clone(),
-            succession: self.succession.clone(),
+            failover: self.failover.clone(),
             member: self.local_reads.member.clone(),
             identity: self.identity.clone(),
             requests: self.requests.clone(),

@@ -13,19 +13,19 @@ use crate::consensus::bootstrap::Bootstrap;
 use crate::consensus::commits;
 use crate::consensus::commits::Commits;
 use crate::consensus::demand;
+use crate::consensus::failover;
+use crate::consensus::failover::Failover;
 use crate::consensus::group::{Group, names};
 use crate::consensus::leadership::Leadership;
 use crate::consensus::machine::Machine;
 use crate::consensus::network::Network;
 use crate::consensus::options::LogOptions;
 use crate::consensus::raft_clock::RaftClock;
-use crate::consensus::succession;
-use crate::consensus::succession::Succession;
 use crate::consensus::timers::Timers;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::voter_reports;
 use crate::consensus::voter_reports::VoterReports;
-use crate::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
+use crate::consensus::{connections, election, hung_disk, keepalives, round_trips, step_down};
 use crate::local_reads::LocalReads;
 use crate::local_reads::leader::Leader;
 use crate::local_reads::member::Member;
@@ -167,7 +167,7 @@ pub(super) async fn start(
     let superseded = Arc::new(Superseded::new());
     let leadership = Arc::new(Leadership::new(env.clone(), group.timers().election_max));
     let transfers = Arc::new(Transfers::new(group.clone()));
-    let succession = Succession::new(
+    let failover = Failover::new(
         group.clone(),
         network.clone(),
         store.clone(),
@@ -197,7 +197,7 @@ pub(super) async fn start(
         identity,
         leadership,
         transfers,
-        succession: Arc::new(succession),
+        failover: Arc::new(failover),
         outage: Arc::new(Outage::new()),
         local_reads: LocalReads { leader: Arc::new(leader), member: Arc::new(member) },
         commits,
@@ -262,13 +262,13 @@ fn start_tasks(
 
     tasks.serve("log.commits", commits::follow(log.commits.clone())).detach();
     tasks.serve("log.answer", commits::answer(log.commits.clone(), log.queue.clone())).detach();
-    tasks.serve("log.tell", commits::tell(group(), network())).detach();
-    tasks.serve("log.heartbeat", heartbeat::run(log.keepalives())).detach();
+    tasks.serve("log.tell", commits::report_flushes(group(), network())).detach();
+    tasks.serve("log.heartbeat", keepalives::run(log.keepalives())).detach();
     tasks.serve("log.contact", log.contact().run()).detach();
     tasks
         .serve("log.election", election::run(group(), leadership(), store(), superseded.clone()))
         .detach();
-    tasks.serve("log.succession", succession::run(log.succession.clone())).detach();
+    tasks.serve("log.succession", failover::run(log.failover.clone())).detach();
     tasks
         .serve(
             "log.removed",

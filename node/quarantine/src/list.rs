@@ -34,7 +34,7 @@ const FIRST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many successes are remembered for incidents that nodes report once they have restarted.
 const SUCCESSES_MAX: usize = 1024;
 
-/// See the top of this file.
+/// The requests that this node suspects of crashing or hanging nodes.
 #[derive(Default)]
 pub struct Quarantine {
     /// The path of the file; none in a simulation.

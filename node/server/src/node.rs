@@ -17,10 +17,10 @@ mod restore;
 mod roles;
 mod spare;
 mod start;
-mod turns;
+mod stop_order;
 mod vitals;
 
-pub use memory::{GatewayPlace, MemoryPlan, memory_limit_bytes};
+pub use memory::{GatewayProcess, MemoryPlan, memory_limit_bytes};
 pub use progress::Progress;
 pub use readiness::{NotReady, Readiness};
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
@@ -159,7 +159,7 @@ impl NodeOptions {
     #[must_use]
     pub fn beside_gateway(mut self) -> NodeOptions {
         let (root, node) = (Path::new("/"), self.topology.node(&self.name));
-        let gateway_bytes = GatewayPlace::BesideNode.memory_bytes(root).unwrap_or(0);
+        let gateway_bytes = GatewayProcess::BesideNode.memory_bytes(root).unwrap_or(0);
         if let Some(memory) =
             node.and_then(|node| MemoryPlan::beside(gateway_bytes, root, &self.topology, node))
         {
@@ -403,14 +403,14 @@ impl Node {
     /// Lets other nodes stop in reliance on this one, whenever it has been ready for `settle`.
     pub fn take_turns(&self, readiness: Readiness, settle: Duration) {
         let following =
-            turns::follow_readiness(self.env.clone(), self.roles.clone(), readiness, settle);
+            stop_order::follow_readiness(self.env.clone(), self.roles.clone(), readiness, settle);
         self.env.tasks().serve("node.turns", following).detach();
     }
 
     /// Waits until the cluster keeps its quorum and a replica of each partition without this node.
     pub async fn wait_for_turn(&self) {
         let Node { env, name, roles, log, topology, .. } = self;
-        turns::Leaver { env, name, roles, log, topology }.wait().await;
+        stop_order::Leaver { env, name, roles, log, topology }.wait().await;
     }
 
     /// Reports from now on that the node's certificates and its topology file get no updates.

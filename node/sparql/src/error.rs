@@ -1,6 +1,6 @@
 //! Why a text is refused.
 
-use crate::place;
+use crate::location;
 use beam_functions::Stopped;
 use std::ops::Range;
 
@@ -60,8 +60,12 @@ impl Fault {
     pub fn in_text(self, text: &str) -> Error {
         match *self.0 {
             Cause::Mistake(at, message) => {
-                let (line, column) = place::line_column(text, at.start);
-                Error::Syntax { message: message + &place::excerpt(text, &at, line), line, column }
+                let (line, column) = location::line_column(text, at.start);
+                Error::Syntax {
+                    message: message + &location::excerpt(text, &at, line),
+                    line,
+                    column,
+                }
             }
             Cause::Other(error) => error,
         }
@@ -86,5 +90,5 @@ pub fn short(text: &str) -> String {
     let line = text.chars().take_while(|c| !matches!(c, '\n' | '\r'));
     let shown: String = line.take(CHARACTERS_MAX).collect();
     let ellipsis = if shown.len() < text.len() { "…" } else { "" };
-    shown.replace(place::is_invisible, "\u{FFFD}") + ellipsis
+    shown.replace(location::is_invisible, "\u{FFFD}") + ellipsis
 }

@@ -35,10 +35,10 @@ pub mod algebra;
 mod dialect;
 mod error;
 mod language;
+mod location;
 #[cfg(feature = "oracle")]
 pub mod oracle;
 mod parser;
-mod place;
 mod prefixes;
 mod print;
 mod tokens;

@@ -372,7 +372,7 @@ fn stray(text: &str, at: usize) -> Fault {
         '&' => "\"and\" is written `&&`".into(),
         '\\' => "a backslash has a meaning only in strings and names".into(),
         '@' => "`@` begins a language tag, which follows a string: \"chat\"@fr".into(),
-        c if crate::place::is_invisible(c) => {
+        c if crate::location::is_invisible(c) => {
             format!("the character U+{:04X} has no meaning in SPARQL", u32::from(c))
         }
         c => format!("`{c}` has no meaning in SPARQL here"),

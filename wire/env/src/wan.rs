@@ -19,7 +19,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// One direction of the network between two places.
+/// One direction of the network between two locations.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Link {
     /// The median delay.
@@ -32,19 +32,19 @@ pub struct Link {
     pub bytes_per_second: Option<f64>,
 }
 
-/// The name or number of a place, such as a datacenter.
-pub trait Place: Clone + Ord + Send + Sync + 'static {}
+/// The name or number of a location, such as a datacenter.
+pub trait Location: Clone + Ord + Send + Sync + 'static {}
 
-impl<P: Clone + Ord + Send + Sync + 'static> Place for P {}
+impl<P: Clone + Ord + Send + Sync + 'static> Location for P {}
 
-/// An emulated WAN between places. Clones are the same WAN. It ends when neither clones nor sockets
-/// are left.
+/// An emulated WAN between locations. Clones are the same WAN. It ends when neither clones nor
+/// sockets are left.
 pub struct EmulatedWan<P> {
     emulation: Arc<Emulation<P>>,
     ports: Arc<Ports<P>>,
 }
 
-/// The place of each socket, by port, since sockets may be bound to all addresses.
+/// The location of each socket, by port, since sockets may be bound to all addresses.
 type Ports<P> = RwLock<BTreeMap<u16, P>>;
 
 impl<P> Clone for EmulatedWan<P> {
@@ -53,8 +53,8 @@ impl<P> Clone for EmulatedWan<P> {
     }
 }
 
-impl<P: Place> EmulatedWan<P> {
-    /// Starts the emulation. `link` returns the network from one place to another; without one,
+impl<P: Location> EmulatedWan<P> {
+    /// Starts the emulation. `link` returns the network from one location to another; without one,
     /// packets are sent directly. So are packets to sockets outside of this WAN.
     ///
     /// # Errors
@@ -64,15 +64,15 @@ impl<P: Place> EmulatedWan<P> {
     ) -> io::Result<Self> {
         let ports: Arc<Ports<P>> = Arc::default();
         let known = ports.clone();
-        let place = move |address: SocketAddr| {
+        let location = move |address: SocketAddr| {
             known.read().unwrap_or_else(PoisonError::into_inner).get(&address.port()).cloned()
         };
-        Ok(Self { emulation: Emulation::start(place, link)?, ports })
+        Ok(Self { emulation: Emulation::start(location, link)?, ports })
     }
 
-    /// The sockets of a place.
-    pub fn sockets(&self, place: P) -> Arc<dyn Sockets> {
-        Arc::new(SocketsIn { wan: self.clone(), place })
+    /// The sockets of a location.
+    pub fn sockets(&self, location: P) -> Arc<dyn Sockets> {
+        Arc::new(SocketsIn { wan: self.clone(), location })
     }
 
     /// Sends bytes that are never lost, such as those of a TCP connection. The receiver is notified
@@ -92,8 +92,8 @@ impl<P: Place> EmulatedWan<P> {
         self.emulation.part(these, those);
     }
 
-    /// Drops all packets from some places to others, including those in flight. The other direction
-    /// is not affected.
+    /// Drops all packets from some locations to others, including those in flight. The other
+    /// direction is not affected.
     pub fn cut(&self, from: &[P], to: &[P]) {
         self.emulation.cut(from, to);
     }
@@ -106,18 +106,18 @@ impl<P: Place> EmulatedWan<P> {
 
 struct SocketsIn<P> {
     wan: EmulatedWan<P>,
-    place: P,
+    location: P,
 }
 
-impl<P: Place> Sockets for SocketsIn<P> {
+impl<P: Location> Sockets for SocketsIn<P> {
     fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        let socket = bind(&self.wan.emulation, env, address, self.place.clone())?;
+        let socket = bind(&self.wan.emulation, env, address, self.location.clone())?;
         let port = socket.local_addr()?.port();
         self.wan
             .ports
             .write()
             .unwrap_or_else(PoisonError::into_inner)
-            .insert(port, self.place.clone());
+            .insert(port, self.location.clone());
         Ok(socket)
     }
 }

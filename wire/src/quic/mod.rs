@@ -17,7 +17,7 @@
 //! - a connection is closed within a minute after the certificate of either side has expired, and
 //!   at once when that of the peer is revoked or its root is no longer trusted;
 //! - it is replaced before it ends, once either side has a newer certificate;
-//! - no address can take all places for handshakes, and no peer the memory for requests.
+//! - no address can take all slots for handshakes, and no peer the memory for requests.
 
 pub mod call;
 mod congestion;

@@ -2,12 +2,12 @@
 //! the calls on them.
 
 mod handshake;
+mod handshake_slots;
 mod hosts;
 mod lifetime;
 mod neighbour;
 mod opened;
 mod outages;
-mod places;
 
 pub(super) use lifetime::Lifetime;
 pub use neighbour::OwnNode;
@@ -29,10 +29,10 @@ use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteG
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
+use handshake_slots::{Admission, HandshakeSlot, HandshakeSlots};
 use hosts::{Fallback, Hosts};
 use opened::{Counted, Opened};
 use outages::Outages;
-use places::{Admission, HandshakeSlot, Places};
 use quinn::{Connection, VarInt};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -55,7 +55,7 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
 /// long.
 const DIAL_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a connection waits for a place if others from the same address have taken all that it
+/// How long a connection waits for a slot if others from the same address have taken all that it
 /// may have, and how often it tries: a burst of honest clients behind one address is over sooner.
 const PLACE_TIMEOUT: Duration = Duration::from_secs(1);
 const PLACE_INTERVAL: Duration = Duration::from_millis(50);
@@ -98,7 +98,7 @@ struct Inner {
     env: Env,
     endpoint: Endpoint,
     service: Arc<dyn Service>,
-    places: Arc<Places>,
+    slots: Arc<HandshakeSlots>,
     waiting: Arc<Semaphore>,
     opened: Arc<Opened>,
     /// Each call reads it, so each thread has a lock of its own for that.
@@ -134,17 +134,10 @@ enum Dial {
 impl Peers {
     /// Starts the pool. It accepts connections if the endpoint has a server configuration.
     pub fn start(env: Env, endpoint: Endpoint, service: Arc<dyn Service>) -> Peers {
-        let (places, waiting) = (Arc::default(), Arc::new(Semaphore::new(WAITING_MAX)));
+        let (slots, waiting) = (Arc::default(), Arc::new(Semaphore::new(WAITING_MAX)));
         let opened = Arc::new(Opened::new(endpoint.connections_max()));
-        let inner = Inner {
-            env,
-            endpoint,
-            service,
-            places,
-            waiting,
-            opened,
-            state: ShardedLock::default(),
-        };
+        let inner =
+            Inner { env, endpoint, service, slots, waiting, opened, state: ShardedLock::default() };
         let peers = Peers { inner: Arc::new(inner) };
         // The task ends when the endpoint is closed, or with its environment.
         peers.inner.env.tasks().serve("quic.accept", peers.clone().accept()).detach();
@@ -362,11 +355,11 @@ impl Peers {
             let from = incoming.remote_address();
             match self
                 .inner
-                .places
+                .slots
                 .admit(from.ip(), incoming.remote_address_validated() || !incoming.may_retry())
             {
-                Admission::Accept(place) => {
-                    let handshake = self.clone().shake(incoming, place);
+                Admission::Accept(slot) => {
+                    let handshake = self.clone().shake(incoming, slot);
                     self.inner.env.tasks().serve("quic.welcome", handshake).detach();
                 }
                 Admission::Validate => {
@@ -379,9 +372,9 @@ impl Peers {
                         let peers = self.clone();
                         let handshake = async move {
                             match peers.await_place(from.ip()).await {
-                                Some(place) => {
+                                Some(slot) => {
                                     drop(waiting);
-                                    peers.shake(incoming, place).await
+                                    peers.shake(incoming, slot).await
                                 }
                                 None => incoming.refuse(),
                             }
@@ -398,8 +391,8 @@ impl Peers {
         let until = self.inner.env.now() + PLACE_TIMEOUT;
         while self.inner.env.now() < until {
             self.inner.env.sleep(PLACE_INTERVAL).await;
-            if let Admission::Accept(place) = self.inner.places.admit(from, true) {
-                return Some(place);
+            if let Admission::Accept(slot) = self.inner.slots.admit(from, true) {
+                return Some(slot);
             }
         }
         None

@@ -16,8 +16,8 @@ const GROWTH_MAX: f64 = 8.0;
 /// changed.
 const CONFIRMED_FOR: Duration = Duration::from_secs(2);
 
-/// See the top of this file. A sender sends while fewer than [`Window::bytes`] are on their way, so
-/// always at least one request.
+/// The bytes that may wait for an answer on one link. A sender sends while fewer than
+/// [`Window::bytes`] are on their way, so always at least one request.
 #[derive(Clone, Debug)]
 pub struct Window {
     initial_bytes: usize,

@@ -1,8 +1,8 @@
 //! Times look-ups of one property, and writes of one fact. Every read sees all acknowledged writes.
 
 use super::measure::Endpoint;
+use crate::interleaved::in_turns;
 use crate::query::median_ms;
-use crate::turns::in_turns;
 use crate::usage::now;
 use crate::way::lookups;
 use anyhow::Result;

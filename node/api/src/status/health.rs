@@ -2,7 +2,7 @@
 //! [`redundancy`](beam_control::redundancy).
 
 use super::Status;
-use beam_control::redundancy::{Goal, LOOK_EVERY, LogSurvey, PATIENCE, view_pace, view_version};
+use beam_control::redundancy::{Goal, LogSurvey, PATIENCE, POLL_EVERY, view_pace, view_version};
 use beam_wire::message::Call;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::health::{ApiHealthReply, Pace};
@@ -46,7 +46,7 @@ impl Status {
             if is_done || self.env.now() >= deadline {
                 return views;
             }
-            self.env.sleep(LOOK_EVERY).await;
+            self.env.sleep(POLL_EVERY).await;
         }
     }
 

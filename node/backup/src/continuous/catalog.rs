@@ -26,7 +26,7 @@ pub use find::{Goal, Point};
 pub use load::newest_version;
 pub use timeline::{Run, Span, Timeline};
 
-use super::names::{BaseName, ChunkName, EntryHash, SignName};
+use super::names::{BaseName, ChunkName, EntryHash, HeartbeatName};
 use super::{ContinuousError, Result};
 use crate::bucket::{BucketError, KeyId};
 use beam_wire::message::log::{EpochStart, LogIdentity, shared_up_to};
@@ -34,7 +34,7 @@ use beam_wire::{Epoch, LogIndex, Name, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a bucket says of an epoch. The record is in `epochs/`, and in each sign of life.
+/// What a bucket says of an epoch. The record is in `epochs/`, and in each heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochRecord {
     /// The cluster.
@@ -72,7 +72,7 @@ pub struct Catalog {
     pub chunks: BTreeMap<ChunkName, u64>,
     /// The bases, the oldest first.
     pub bases: Vec<BaseName>,
-    pub(super) signs: BTreeSet<SignName>,
+    pub(super) heartbeats: BTreeSet<HeartbeatName>,
     /// The highest claim in `owner/`.
     pub(super) claimed: u64,
     /// For each epoch, the keys of its newest record, and the epochs that any of its records has
@@ -103,9 +103,9 @@ impl Catalog {
         self.head().map(|head| head.version)
     }
 
-    /// Whether a writer that follows the log has left a sign.
+    /// Whether a writer that follows the log has left a heartbeat.
     pub(super) fn was_followed(&self) -> bool {
-        self.signs.iter().any(|sign| sign.writer != 0)
+        self.heartbeats.iter().any(|heartbeat| heartbeat.writer != 0)
     }
 
     pub(super) fn head(&self) -> Option<Head> {
@@ -115,10 +115,10 @@ impl Catalog {
     /// An epoch ends where its highest claim says. A chunk of a lower claim beyond that was never
     /// confirmed.
     pub(super) fn heads(&self) -> BTreeMap<Epoch, Head> {
-        let of_signs = self.signs.iter().map(|sign| Head {
-            claim: sign.claim,
-            version: sign.version,
-            mark: sign.mark,
+        let of_heartbeats = self.heartbeats.iter().map(|heartbeat| Head {
+            claim: heartbeat.claim,
+            version: heartbeat.version,
+            mark: heartbeat.mark,
         });
         let of_chunks = self.chunks.keys().map(|chunk| Head {
             claim: chunk.claim(),
@@ -126,7 +126,7 @@ impl Catalog {
             mark: chunk.mark_after(),
         });
         let mut heads = BTreeMap::new();
-        for head in of_signs.chain(of_chunks.clone()) {
+        for head in of_heartbeats.chain(of_chunks.clone()) {
             heads
                 .entry(head.version.epoch)
                 .and_modify(|best| *best = head.max(*best))

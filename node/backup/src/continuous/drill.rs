@@ -66,7 +66,7 @@ impl Drilled {
     }
 }
 
-/// See the top of this file.
+/// Restores a backup into a scratch directory, and compares it with the live data.
 pub async fn drill(
     env: &Env,
     source: &Source<impl Views>,

@@ -8,7 +8,7 @@ use beam_view::ViewError;
 use beam_wire::message::ownership::BackupRefusal;
 use beam_wire::{CallError, Name};
 
-/// See the top of this file.
+/// Why a continuous backup cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum ContinuousError {
     /// The bucket, or one of its objects, cannot be used.

@@ -4,7 +4,7 @@
 //! ```text
 //! epochs/EPOCH-TIME-ID                   the log's identity, and where this epoch and the earlier ones began
 //! owner/CLAIM                            a claim of a writer
-//! owner/CLAIM-NUMBER-EPOCH-INDEX-…       a sign of life, which says where the backup ends
+//! owner/CLAIM-NUMBER-EPOCH-INDEX-…       a heartbeat, which says where the backup ends
 //! log/EPOCH/LAST-FIRST-TIME-ID-…         a chunk: entries that were read while the log was in this epoch
 //! bases/EPOCH-INDEX-AFTER-TIMED-TIME-ID  a base: the images of views that together hold all data
 //! segments/HASH-PART-ID                  a part of a file of an image. Bases share these

@@ -8,9 +8,9 @@
 //! bases/EPOCH-INDEX-AFTER-TIMED-TIME-ID, and the same with .twin
 //! ```
 //!
-//! Times are in milliseconds since 1970, and `ID` has random bits. A sign says that the backup ends
-//! at `INDEX`, and that the log did so at `TIME`, unless that is 0. Its content is a copy of the
-//! epoch's record. In a chunk, `TIME` and `EARLIEST` are those of the newest and the oldest
+//! Times are in milliseconds since 1970, and `ID` has random bits. A heartbeat says that the backup
+//! ends at `INDEX`, and that the log did so at `TIME`, unless that is 0. Its content is a copy of
+//! the epoch's record. In a chunk, `TIME` and `EARLIEST` are those of the newest and the oldest
 //! transaction, or 0. `KEYS` is a fingerprint of the keys. `BEFORE` and `AFTER` are the *marks*
 //! around the entries: the hash of the index and the origin of the last entry with data, or 0 if
 //! that is unknown. A base needs the entries after `AFTER`, and restores versions from `INDEX` on.
@@ -159,12 +159,12 @@ impl ChunkName {
     }
 }
 
-/// A sign of life, with which the holder of a claim says where the backup ends. Later signs are
+/// A heartbeat, with which the holder of a claim says where the backup ends. Later heartbeats are
 /// greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct SignName {
+pub(super) struct HeartbeatName {
     pub claim: u64,
-    /// Counts the signs of the claim.
+    /// Counts the heartbeats of the claim.
     pub number: u64,
     pub version: Version,
     pub mark: EntryHash,
@@ -174,11 +174,11 @@ pub(super) struct SignName {
     pub complete_at: Timestamp,
 }
 
-impl SignName {
-    pub fn parse(name: &str) -> Option<SignName> {
+impl HeartbeatName {
+    pub fn parse(name: &str) -> Option<HeartbeatName> {
         let [claim, number, epoch, index, mark, writer, time] = numbers(name, OWNER)?;
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        let sign = SignName {
+        let heartbeat = HeartbeatName {
             claim,
             number,
             version,
@@ -186,11 +186,11 @@ impl SignName {
             writer,
             complete_at: Timestamp(time),
         };
-        (index < u64::MAX && sign.object() == name).then_some(sign)
+        (index < u64::MAX && heartbeat.object() == name).then_some(heartbeat)
     }
 
     pub fn object(&self) -> String {
-        let SignName { version, mark, writer, complete_at, .. } = self;
+        let HeartbeatName { version, mark, writer, complete_at, .. } = self;
         format!(
             "{}-{}-{}-{}-{writer}-{}",
             self.before(),
@@ -201,7 +201,7 @@ impl SignName {
         )
     }
 
-    /// A name that sorts right before that of the sign.
+    /// A name that sorts right before that of the heartbeat.
     pub fn before(&self) -> String {
         format!("{}-{:010}", claim_object(self.claim), self.number)
     }
@@ -211,11 +211,11 @@ pub(super) fn claim_object(claim: u64) -> String {
     format!("{OWNER}/{claim:020}")
 }
 
-/// The number of a claim, or of the claim of a sign.
+/// The number of a claim, or of the claim of a heartbeat.
 pub(super) fn claim_of(name: &str) -> Option<u64> {
     let of_claim =
         numbers(name, OWNER).map(|[claim]| claim).filter(|claim| claim_object(*claim) == name);
-    of_claim.or_else(|| Some(SignName::parse(name)?.claim))
+    of_claim.or_else(|| Some(HeartbeatName::parse(name)?.claim))
 }
 
 /// A base, or the pin of one. Bases are ordered by their versions, which no clock decides.

@@ -8,7 +8,7 @@
 //! next one deletes those. [`super::pins`] explains why a restore or a writer may run meanwhile.
 
 use super::catalog::{Catalog, EpochRecord, Parts, Restorable, Span, list_parts};
-use super::names::{BASES, BaseName, ChunkName, OWNER, PINS, SignName, TWIN, claim_of};
+use super::names::{BASES, BaseName, ChunkName, HeartbeatName, OWNER, PINS, TWIN, claim_of};
 use super::pins::{self, LIFETIME, Root};
 use super::retention::Retention;
 use super::{ContinuousError, Result, chunks, now};
@@ -25,7 +25,7 @@ use std::time::Duration;
 pub struct Pruned {
     /// The number of bases.
     pub bases: u64,
-    /// The number of chunks, parts of files, claims and signs.
+    /// The number of chunks, parts of files, claims and heartbeats.
     pub objects: u64,
     /// The size of the objects.
     pub bytes: u64,
@@ -64,9 +64,10 @@ pub async fn prune_discarding(
     let mut retention = Retention::of(env, bucket, &catalog, keep, &spared).await?;
     retention.keep_unusable(&catalog, &incomplete);
 
-    let last_sign = catalog.signs.last().map(|sign| sign.complete_at).unwrap_or_default();
+    let last_heartbeat =
+        catalog.heartbeats.last().map(|heartbeat| heartbeat.complete_at).unwrap_or_default();
     let expired =
-        expired_roots(&roots, &retention.bases, retention.until.max(last_sign).min(now(env)));
+        expired_roots(&roots, &retention.bases, retention.until.max(last_heartbeat).min(now(env)));
     let roots = match is_plan {
         true => roots.into_iter().filter(|root| !expired.contains(root)).collect(),
         false => {
@@ -248,13 +249,14 @@ async fn replaced_chunks(
     Ok(replaced)
 }
 
-/// All claims and signs before the newest sign, but for the newest sign of each epoch, and of a
-/// writer that follows.
+/// All claims and heartbeats before the newest heartbeat, but for the newest heartbeat of each
+/// epoch, and of a writer that follows.
 async fn outdated_signs(env: &Env, bucket: &Bucket) -> Result<Vec<(String, u64)>> {
     let listed = bucket.list(env, OWNER, None).await?;
-    let signs = listed.iter().filter_map(|object| SignName::parse(&object.name));
-    let newest: BTreeMap<(Epoch, bool), String> =
-        signs.map(|sign| ((sign.version.epoch, sign.writer == 0), sign.object())).collect();
+    let heartbeats = listed.iter().filter_map(|object| HeartbeatName::parse(&object.name));
+    let newest: BTreeMap<(Epoch, bool), String> = heartbeats
+        .map(|heartbeat| ((heartbeat.version.epoch, heartbeat.writer == 0), heartbeat.object()))
+        .collect();
     let is_outdated = |name: &String| {
         claim_of(name).is_some()
             && Some(name) < newest.values().max()

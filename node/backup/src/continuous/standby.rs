@@ -69,7 +69,7 @@ pub struct StandbyNode {
     pub views: RemoteViews,
 }
 
-/// See the top of this file.
+/// Serves the entries of a bucket as a log node would, and refuses appends.
 pub struct StandbyLog {
     env: Env,
     bucket: Bucket,

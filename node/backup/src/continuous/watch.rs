@@ -33,7 +33,7 @@ const TURN_EVERY: Duration = Duration::from_secs(4);
 /// combined.
 const RELOAD_AFTER: u32 = 1200;
 
-/// See the top of this file.
+/// A standby's catalog of a bucket, and what it needs to poll for changes.
 #[derive(Default)]
 pub struct Watch {
     catalog: Catalog,
@@ -55,14 +55,12 @@ impl Watch {
     /// The last time at which the catalog is known to have had all writes of its cluster.
     pub fn complete_at(&self) -> Option<Timestamp> {
         let (end, run) = self.end()?;
-        let reached = self
-            .catalog
-            .signs
-            .iter()
-            .rev()
-            .filter(|sign| sign.version.epoch == end.epoch && sign.version <= end);
-        let signed = reached.map(|sign| sign.complete_at).find(|time| time.0 > 0);
-        signed.max(run.time()).or(run.bases.last().map(|base| base.time))
+        let reached =
+            self.catalog.heartbeats.iter().rev().filter(|heartbeat| {
+                heartbeat.version.epoch == end.epoch && heartbeat.version <= end
+            });
+        let last_heartbeat = reached.map(|heartbeat| heartbeat.complete_at).find(|time| time.0 > 0);
+        last_heartbeat.max(run.time()).or(run.bases.last().map(|base| base.time))
     }
 
     /// Returns whether there are new entries or epochs. Fails if the backup no longer has one
@@ -108,16 +106,21 @@ impl Watch {
             (Folder::Log, Some(end)) => {
                 catalog.add_chunks_after(env, bucket, end).await.map(|()| false)
             }
-            // Writers of format 1 leave no signs, so only a record shows their successor.
-            (Folder::Owner, _) if catalog.signs.is_empty() && self.turn.is_multiple_of(2) => {
+            // Writers of format 1 leave no heartbeats, so only a record shows their successor.
+            (Folder::Owner, _) if catalog.heartbeats.is_empty() && self.turn.is_multiple_of(2) => {
                 let listed = bucket.list(env, EPOCHS, None).await?;
                 Ok(listed.iter().filter_map(|object| epoch_of(&object.name)).max()
                     > catalog.epochs.keys().max().copied())
             }
             (Folder::Owner, _) => {
-                let before = catalog.signs.last().map(|sign| sign.claim);
-                let has_signs = catalog.add_signs(env, bucket).await?;
-                Ok(before != catalog.signs.last().filter(|_| has_signs).map(|sign| sign.claim))
+                let before = catalog.heartbeats.last().map(|heartbeat| heartbeat.claim);
+                let has_heartbeats = catalog.add_signs(env, bucket).await?;
+                Ok(before
+                    != catalog
+                        .heartbeats
+                        .last()
+                        .filter(|_| has_heartbeats)
+                        .map(|heartbeat| heartbeat.claim))
             }
         }
     }

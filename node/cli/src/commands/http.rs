@@ -19,7 +19,7 @@ use beam_gateway::mcp::Mcp;
 use beam_gateway::site::{Site, Users};
 use beam_gateway::tls::{Tls, TlsFiles};
 use beam_gateway::tokens::{self, Credential, TokensError};
-use beam_server::node::GatewayPlace;
+use beam_server::node::GatewayProcess;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
@@ -261,7 +261,7 @@ pub fn run(args: Args) -> Result<()> {
         crate::output::logging::never_block(&process)?;
         let state = connection.state.clone().unwrap_or_else(|| connection.certs());
         let mut options = args.gateway.options(&process, &state)?;
-        options.memory_bytes = GatewayPlace::Alone.memory_bytes(Path::new("/"));
+        options.memory_bytes = GatewayProcess::Alone.memory_bytes(Path::new("/"));
         let audit = args.gateway.audit.open(&process)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         options.limits.timeout = connection.limit();

@@ -1,7 +1,7 @@
 //! `beam node`: runs one node as one process.
 
 mod monitoring;
-mod turns;
+mod stop_order;
 
 use crate::client::connection::{default_node_certs, resolver, topology_at};
 use crate::exit::with_port_hint;
@@ -23,7 +23,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use turns::TurnArgs;
+use stop_order::TurnArgs;
 
 #[derive(clap::Args)]
 #[command(args_override_self = true)]

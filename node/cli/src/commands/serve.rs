@@ -26,7 +26,7 @@ use beam_gateway::server::Server;
 use beam_load::files::Files;
 use beam_load::plural::count;
 use beam_server::local::{DATA, Local, node_directory};
-use beam_server::node::GatewayPlace;
+use beam_server::node::GatewayProcess;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::env::dns::Resolver;
@@ -45,7 +45,7 @@ use tokio::time::Instant;
 const HEAD_START: Duration = Duration::from_secs(1);
 
 /// How often a starting node is asked whether its log has a leader.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_EVERY: Duration = Duration::from_millis(10);
 
 /// How long a new database may take for its first write, which waits for all roles to start. A load
 /// is as patient.
@@ -99,7 +99,7 @@ pub fn run(args: Args) -> Result<()> {
         let env = Env::real(Arc::new(Resolver::new(&[])?));
         crate::output::logging::never_block(&env)?;
         let mut options = args.gateway.options(&env, &args.topology.with_file_name(DATA))?;
-        options.memory_bytes = GatewayPlace::BesideNode.memory_bytes(Path::new("/"));
+        options.memory_bytes = GatewayProcess::BesideNode.memory_bytes(Path::new("/"));
         let audit = args.gateway.audit.open(&env)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         // A typing error leaves no new database behind.
@@ -140,7 +140,7 @@ pub fn run(args: Args) -> Result<()> {
             && env.now() < open_at
             && !cluster.knows_leader(&folder.node.name).await
         {
-            env.sleep(LOOK_EVERY).await;
+            env.sleep(POLL_EVERY).await;
         }
         let mut server = None;
         let outcome = tokio::select! { biased;

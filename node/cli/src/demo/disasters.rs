@@ -26,7 +26,7 @@ use std::time::Duration;
 /// The duration of the traffic before the loss of a datacenter, and without it.
 const TRAFFIC: Duration = Duration::from_secs(4);
 /// How often the demo looks whether a step is complete.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// The result of the disasters. Scripts read its fields: they never change their meaning.
 #[derive(Clone, Debug, Serialize)]
@@ -239,7 +239,7 @@ impl Tour {
         let give_up = self.env.now() + PATIENCE;
         loop {
             match step().await {
-                Err(_) if self.env.now() < give_up => self.env.sleep(LOOK_EVERY).await,
+                Err(_) if self.env.now() < give_up => self.env.sleep(POLL_EVERY).await,
                 outcome => return outcome,
             }
         }

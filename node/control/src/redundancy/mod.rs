@@ -20,6 +20,6 @@ mod views;
 mod voters;
 
 pub use duties::{Duties, Staying};
-pub use survey::{Goal, LOOK_EVERY, LogSurvey, PATIENCE};
+pub use survey::{Goal, LogSurvey, PATIENCE, POLL_EVERY};
 pub use views::{view_counts, view_pace, view_version};
 pub use voters::{NoQuorum, Shortfall, Voters, check_member};

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 /// election.
 pub const PATIENCE: Duration = Duration::from_secs(2);
 /// The pause between two looks at a node that has not reached the goal.
-pub const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// The version that nodes must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,8 +101,8 @@ async fn watch(
 
     let first = ask().await?;
     let mut last = first.clone();
-    while !is_done(&last) && env.now() + LOOK_EVERY < deadline {
-        env.sleep(LOOK_EVERY).await;
+    while !is_done(&last) && env.now() + POLL_EVERY < deadline {
+        env.sleep(POLL_EVERY).await;
         last = ask().await.unwrap_or(last);
     }
     Some(Seen { first, last })

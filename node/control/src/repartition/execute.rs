@@ -5,7 +5,7 @@ use super::plan::{Layout, WantedRanges};
 use super::progress::{Progress, RepartitionStep, Waiting, next};
 use super::report::NodeReport;
 use crate::coverage::Newest;
-use crate::redundancy::{LOOK_EVERY, PATIENCE};
+use crate::redundancy::{PATIENCE, POLL_EVERY};
 use crate::verify::verify;
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
@@ -72,7 +72,7 @@ impl Nodes {
             if last.paces.is_empty() || self.env.now() >= began + PATIENCE {
                 return last;
             }
-            self.env.sleep(LOOK_EVERY).await;
+            self.env.sleep(POLL_EVERY).await;
             last = self.report(&address, self.env.now() + PATIENCE).await;
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! The shared schema has the links of all terms that the ontology shows to be classes or
 //! properties. If a query names others that have links, it gets a schema with these, too. A
-//! variable in such a place stands for the terms that the data has there.
+//! variable in such a position stands for the terms that the data has there.
 
 use super::compile_with;
 use crate::Result;
@@ -32,16 +32,16 @@ pub async fn schema_for(cx: Cx<'_>, query: &Query) -> Result<Arc<Schema>> {
     if !shared.lacks_links {
         return Ok(shared);
     }
-    let mut places = Places::new(&shared);
+    let mut positions = Positions::new(&shared);
     each_pattern(Child::Pattern(&query.pattern), &mut |part| match part {
-        Pattern::Triples(triples) => triples.iter().for_each(|triple| places.add_triple(triple)),
-        Pattern::Path(way) => places.add_path(&way.path),
+        Pattern::Triples(triples) => triples.iter().for_each(|triple| positions.add_triple(triple)),
+        Pattern::Path(way) => positions.add_path(&way.path),
         _ => {}
     });
-    let Places { mut named, open, .. } = places;
+    let Positions { mut named, open, .. } = positions;
     let mut held = cx.resources.memory.hold("its classes and properties");
-    for place in &open {
-        named.extend(Box::pin(terms_at(cx, place)).await?);
+    for position in &open {
+        named.extend(Box::pin(terms_at(cx, position)).await?);
         held.resize(named.len() * TERM_BYTES)?;
     }
 
@@ -58,7 +58,7 @@ pub async fn schema_for(cx: Cx<'_>, query: &Query) -> Result<Arc<Schema>> {
 }
 
 /// Where a query has classes and properties.
-struct Places {
+struct Positions {
     /// The properties that state types, and those that follow from types.
     below_type: Vec<NamedNode>,
     above_type: BTreeSet<TermId>,
@@ -67,8 +67,8 @@ struct Places {
     open: Vec<TriplePattern>,
 }
 
-impl Places {
-    fn new(schema: &Schema) -> Places {
+impl Positions {
+    fn new(schema: &Schema) -> Positions {
         let roles = |direction| {
             let reached = schema.reach(Concept::role(IDS.rdf_type), direction).into_iter();
             reached.filter(|own| *own == Concept::role(own.term)).map(|role| role.term)
@@ -77,7 +77,7 @@ impl Places {
             Term::NamedNode(iri) => Some(iri.clone()),
             _ => None,
         };
-        Places {
+        Positions {
             below_type: roles(Direction::Down).filter_map(iri).collect(),
             above_type: roles(Direction::Up).collect(),
             named: BTreeSet::new(),
@@ -141,25 +141,26 @@ impl Places {
         }
     }
 
-    fn add_open(&mut self, place: TriplePattern) {
-        if !self.open.contains(&place) {
-            self.open.push(place);
+    fn add_open(&mut self, position: TriplePattern) {
+        if !self.open.contains(&position) {
+            self.open.push(position);
         }
     }
 }
 
-/// The terms that the stated facts of the query's graphs have in a place. They are the rows of a
+/// The terms that the stated facts of the query's graphs have in a position. They are the rows of a
 /// DISTINCT, so the limit of memory bounds their number.
-async fn terms_at(cx: Cx<'_>, place: &TriplePattern) -> Result<BTreeSet<TermId>> {
+async fn terms_at(cx: Cx<'_>, position: &TriplePattern) -> Result<BTreeSet<TermId>> {
     if let Some(reads) = &cx.state.reads {
         let id = |end: &TermPattern| match end {
             TermPattern::Iri(iri) => Some(id_of(iri.as_str())),
             _ => None,
         };
-        let key = [id(&place.subject), id(&place.predicate.clone().into()), id(&place.object)];
+        let key =
+            [id(&position.subject), id(&position.predicate.clone().into()), id(&position.object)];
         lock(reads).record(&pattern(key));
     }
-    let stated = Pattern::Triples(vec![place.clone()]);
+    let stated = Pattern::Triples(vec![position.clone()]);
     let named =
         Pattern::Graph(Name::Variable(Variable::new_unchecked("graph")), stated.clone().into());
     let selected = Pattern::Project(Pattern::Union(vec![stated, named]).into(), vec![wanted()]);

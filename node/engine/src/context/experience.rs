@@ -37,7 +37,7 @@ pub type Occasion = (Bits, Bits, i32);
 /// The rows that went in and came out, by step and bound variables.
 pub type Observed = HashMap<(usize, Bits), [f64; 2]>;
 
-/// See the top of this file.
+/// What a task has learnt from its rows so far.
 #[derive(Default)]
 pub struct Experience {
     known: Knowledge,

@@ -18,7 +18,7 @@ pub fn finished_splits() -> u64 {
     FINISHED.load(Relaxed)
 }
 
-/// See the top of this file.
+/// The part of a split query that one run evaluates.
 pub enum Part {
     Whole,
     /// The query runs as a whole, unless a trial shows that a split would pay. The cell has a trial

@@ -36,7 +36,7 @@ const ROW_STEPS: usize = 64;
 /// beyond this size, which only queries of hundreds of steps or variables reach.
 const BATCHES_FREE_BYTES: usize = 16 << 20;
 
-/// See the top of this file.
+/// The state that one task of a query shares with no other.
 #[derive(Default)]
 pub struct Task {
     experience: Mutex<Experience>,

@@ -15,7 +15,7 @@ pub(crate) enum Owner {
     Database(DatabaseId),
 }
 
-/// See the top of this file.
+/// What one tenant or database holds on this node, and its limit.
 #[derive(Debug)]
 pub(crate) struct Account {
     owner: Owner,

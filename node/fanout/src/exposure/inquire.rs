@@ -19,7 +19,7 @@ use tokio::time::Instant;
 /// world and a lost packet.
 const SILENT_AFTER: Duration = Duration::from_millis(1500);
 
-/// The most nodes that a client can have counted: those of each place, and their api nodes.
+/// The most nodes that a client can have counted: those of each slot, and their api nodes.
 const NAMED_MAX: usize = 4 * NODES_MAX;
 
 impl Requests {
@@ -55,7 +55,7 @@ impl Requests {
         else {
             return false;
         };
-        let running = exposure.places().running();
+        let running = exposure.slots().running();
         let table = views.table();
         let asked = table
             .iter()

@@ -1,17 +1,17 @@
 //! Keeps a query or an update from reaching a third node after two were lost under it.
 //!
 //! A text that meets a bug ends every node that runs it, so hedges and retries would carry it to
-//! all replicas. Therefore a view needs one of two [`places`] before it gets the text, or a
-//! fragment of it. The first call costs nothing more. Before the second place is taken, the view
+//! all replicas. Therefore a view needs one of two [`slots`] before it gets the text, or a
+//! fragment of it. The first call costs nothing more. Before the second slot is taken, the view
 //! must show that it is alive, so that one which was dead before does not count. And the client
-//! must grant the place: it is the only one that knows all api nodes that have the request, and it
+//! must grant the slot: it is the only one that knows all api nodes that have the request, and it
 //! outlives this one.
 //!
 //! [`inquire`] answers what a client asks about its request. Look-ups of facts and terms carry no
 //! text, and are not limited.
 
 mod inquire;
-mod places;
+mod slots;
 
 use beam_quarantine::{Guard, Work};
 use beam_wire::env::{Control, Env, Sharded};
@@ -19,7 +19,7 @@ use beam_wire::failure::Panics;
 use beam_wire::message::contain::{ClaimReply, ClientClaim, Involvement, QueryText, nodes_lost};
 use beam_wire::quic::{Directory, Incoming, PeerInfo, Peers, TraceContext};
 use beam_wire::{CallError, Code, Name};
-use places::{PlaceId, Places};
+use slots::{SlotId, Slots};
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// The pause before a place is claimed again that the client has not granted.
+/// The pause before a slot is claimed again that the client has not granted.
 const CLAIM_AGAIN: Duration = Duration::from_millis(250);
 
 /// How long a failing request waits for its client to take note of a lost view.
@@ -80,14 +80,14 @@ pub struct Exposure {
     began: Instant,
     is_retry: bool,
     is_evaluating: AtomicBool,
-    places: Mutex<Places>,
+    slots: Mutex<Slots>,
     changed: Notify,
 }
 
-/// The place of one call. Dropping it ends the call.
+/// The slot of one call. Dropping it ends the call.
 pub struct Pass<'a> {
     exposure: &'a Exposure,
-    place: PlaceId,
+    slot: SlotId,
     view: Name,
 }
 
@@ -137,7 +137,7 @@ impl Requests {
             began: self.env.now(),
             is_retry,
             is_evaluating: AtomicBool::new(false),
-            places: Mutex::new(Places::new(is_retry)),
+            slots: Mutex::new(Slots::new(is_retry)),
             changed: Notify::new(),
         });
         self.shard(trace).under_way.insert(trace, Arc::downgrade(&exposure));
@@ -167,7 +167,7 @@ impl Exposure {
         &self.origin.control
     }
 
-    /// Waits for a place for a call to a view. `shares` tells whether the call may share one now.
+    /// Waits for a slot for a call to a view. `shares` tells whether the call may share one now.
     ///
     /// # Errors
     /// If the view is unreachable; a permanent one if too many nodes were lost under the request.
@@ -176,9 +176,9 @@ impl Exposure {
         view: &Name,
         shares: impl Fn() -> bool,
     ) -> Result<Pass<'_>, CallError> {
-        let place = self.places().enter(view, shares());
-        match place {
-            Some(place) => Ok(self.pass(place, view)),
+        let slot = self.slots().enter(view, shares());
+        match slot {
+            Some(slot) => Ok(self.pass(slot, view)),
             None => Box::pin(self.enter_checked(view, shares)).await,
         }
     }
@@ -193,11 +193,11 @@ impl Exposure {
             let mut changed = pin!(self.changed.notified());
             changed.as_mut().enable();
             self.check_losses()?;
-            let place = self.places().enter(view, shares());
-            if let Some(place) = place {
-                return Ok(self.pass(place, view));
+            let slot = self.slots().enter(view, shares());
+            if let Some(slot) = slot {
+                return Ok(self.pass(slot, view));
             }
-            if !is_alive && self.places().has_room() {
+            if !is_alive && self.slots().has_room() {
                 if self.requests.ask(view, self.origin.trace.trace, self.origin.deadline).await
                     == Involvement::Silent
                 {
@@ -209,53 +209,49 @@ impl Exposure {
                 is_alive = true;
                 continue;
             }
-            let reserved = if is_alive { self.places().reserve(view) } else { None };
+            let reserved = if is_alive { self.slots().reserve(view) } else { None };
             is_alive = false;
-            let Some((place, needs_grant)) = reserved else {
+            let Some((slot, needs_grant)) = reserved else {
                 let _ = self.requests.env.timeout(CLAIM_AGAIN, changed).await;
                 continue;
             };
-            let pass = self.pass(place, view);
-            let running = self.places().running();
+            let pass = self.pass(slot, view);
+            let running = self.slots().running();
             if !needs_grant || self.claim(running).await? {
-                self.places().grant(place);
+                self.slots().grant(slot);
                 return Ok(pass);
             }
             drop(pass);
-            // If the other place has become free meanwhile, this call needs no grant.
-            if !self.places().is_empty() {
+            // If the other slot has become free meanwhile, this call needs no grant.
+            if !self.slots().is_empty() {
                 let _ = self.requests.env.timeout(CLAIM_AGAIN, self.changed.notified()).await;
             }
         }
     }
 
-    /// The place of a view that has answered a call, and goes on running the request.
+    /// The slot of a view that has answered a call, and goes on running the request.
     pub fn resume(&self, view: &Name) -> Pass<'_> {
-        let place = self.places().take(view, true);
-        self.pass(place, view)
+        let slot = self.slots().take(view, true);
+        self.pass(slot, view)
     }
 
-    fn pass(&self, place: PlaceId, view: &Name) -> Pass<'_> {
-        Pass { exposure: self, place, view: view.clone() }
+    fn pass(&self, slot: SlotId, view: &Name) -> Pass<'_> {
+        Pass { exposure: self, slot, view: view.clone() }
     }
 
     /// Asks the client whether these views may run the request, and tells it of those that were
     /// lost.
     async fn claim(&self, running: Vec<Name>) -> Result<bool, CallError> {
         let Origin { client, trace: TraceContext { trace, span }, deadline, .. } = &self.origin;
-        let claim = ClientClaim {
-            trace: *trace,
-            span: *span,
-            running,
-            lost: self.places().lost().to_vec(),
-        };
+        let claim =
+            ClientClaim { trace: *trace, span: *span, running, lost: self.slots().lost().to_vec() };
         // Without its client, the request is about to be dropped.
         let Some(client) = self.requests.peers.connection_of(client) else { return Ok(false) };
         match client.ask(&claim, *deadline).await {
             Ok(ClaimReply::Granted) => Ok(true),
             Ok(ClaimReply::Wait) => Ok(false),
             Ok(ClaimReply::Stop(lost)) => {
-                self.places().stop(lost.clone());
+                self.slots().stop(lost.clone());
                 self.changed.notify_waiters();
                 Err(nodes_lost(&lost))
             }
@@ -266,18 +262,18 @@ impl Exposure {
 
     /// Whether a further view could get the request now.
     pub fn has_room(&self) -> bool {
-        self.places().has_room()
+        self.slots().has_room()
     }
 
     /// Fails if so many nodes were lost under the request that it must end.
     pub fn check_losses(&self) -> Result<(), CallError> {
-        let places = self.places();
-        if places.is_exhausted() { Err(nodes_lost(places.lost())) } else { Ok(()) }
+        let slots = self.slots();
+        if slots.is_exhausted() { Err(nodes_lost(slots.lost())) } else { Ok(()) }
     }
 
     /// Views have answered a fragment for all its subjects.
     pub fn answered(&self) {
-        self.places().answered();
+        self.slots().answered();
     }
 
     /// Notes whether the request is being evaluated, or waits for the log or for its turn.
@@ -288,7 +284,7 @@ impl Exposure {
     /// The error for the client. Before the client retries elsewhere, it learns of a view that was
     /// lost.
     pub async fn failed(&self, error: CallError) -> CallError {
-        if !error.is_retryable() || self.places().lost().is_empty() {
+        if !error.is_retryable() || self.slots().lost().is_empty() {
             return error;
         }
         let reported =
@@ -296,8 +292,8 @@ impl Exposure {
         reported.ok().and_then(Result::err).unwrap_or(error)
     }
 
-    fn places(&self) -> MutexGuard<'_, Places> {
-        self.places.lock().expect("no holder panics")
+    fn slots(&self) -> MutexGuard<'_, Slots> {
+        self.slots.lock().expect("no holder panics")
     }
 }
 
@@ -315,14 +311,14 @@ impl Pass<'_> {
     /// The call has failed. Its view counts as lost if it has not returned the error itself.
     pub fn failed(self, error: &CallError) {
         if error.code == Code::Disconnected {
-            self.exposure.places().lose(self.place, &self.view);
+            self.exposure.slots().lose(self.slot, &self.view);
         }
     }
 }
 
 impl Drop for Pass<'_> {
     fn drop(&mut self) {
-        self.exposure.places().leave(self.place);
+        self.exposure.slots().leave(self.slot);
         self.exposure.changed.notify_waiters();
     }
 }

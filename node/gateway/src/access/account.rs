@@ -1,16 +1,16 @@
 //! What one token, one user or one database uses of a gateway now.
 
 use crate::http::problem::Problem;
-use crate::share::Shares;
+use crate::quota::Quotas;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
-/// See the top of this file.
+/// What one token, user or database uses of this gateway now.
 #[derive(Default)]
 pub struct Account {
     amounts: [AtomicU64; 3],
-    /// The places for scarce work, from their first use on.
-    pub shares: OnceLock<Shares>,
+    /// The slots for scarce work, from their first use on.
+    pub quotas: OnceLock<Quotas>,
 }
 
 /// What an account counts.

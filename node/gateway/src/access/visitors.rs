@@ -7,7 +7,7 @@
 use super::caller::Limits;
 use super::in_use::InUse;
 use crate::http::problem::Problem;
-use crate::share::Shares;
+use crate::quota::Quotas;
 use beam_wire::env::Env;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
@@ -24,22 +24,22 @@ const REQUESTS_MAX: usize = 64;
 pub struct Visitors(InUse<IpAddr, Visitor>);
 
 struct Visitor {
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     turns: Arc<Semaphore>,
-    shares: Shares,
+    quotas: Quotas,
 }
 
 /// A request runs for its address while this exists.
 pub struct Visit {
     visitor: Arc<Visitor>,
-    _place: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
     _turn: OwnedSemaphorePermit,
 }
 
 impl Visit {
     /// The share of scarce work that its address gets.
-    pub fn shares(&self) -> &Shares {
-        &self.visitor.shares
+    pub fn quotas(&self) -> &Quotas {
+        &self.visitor.quotas
     }
 }
 
@@ -53,9 +53,9 @@ impl Visitors {
     ) -> Result<Visit, Problem> {
         let running_max = RUNNING_MAX.min(limits.queries / 2).max(1);
         let visitor = self.0.get(network_of(address), || Visitor {
-            places: Arc::new(Semaphore::new(REQUESTS_MAX)),
+            slots: Arc::new(Semaphore::new(REQUESTS_MAX)),
             turns: Arc::new(Semaphore::new(running_max as usize)),
-            shares: Shares::new(|_| 1),
+            quotas: Quotas::new(|_| 1),
         });
         let too_many = || {
             Problem::too_many(format!(
@@ -64,12 +64,12 @@ impl Visitors {
             ))
         };
 
-        let place = visitor.places.clone().try_acquire_owned().map_err(|_| too_many())?;
+        let slot = visitor.slots.clone().try_acquire_owned().map_err(|_| too_many())?;
         let turn = env
             .timeout(limits.timeout, visitor.turns.clone().acquire_owned())
             .await
             .map_err(|_| too_many())?;
-        Ok(Visit { visitor, _place: place, _turn: turn.expect("it is never closed") })
+        Ok(Visit { visitor, _slot: slot, _turn: turn.expect("it is never closed") })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which connections are open, which of them are idle, and which one makes room for a new one.
 //!
-//! An idle connection costs its client nothing, so one client could take all places with them. When
+//! An idle connection costs its client nothing, so one client could take all slots with them. When
 //! the server is full, it closes the connection that has been idle longest. A request whose caller
 //! is not admitted yet costs as little, and does not protect its connection. The others are bounded
 //! by the limits of their tokens.
@@ -26,50 +26,49 @@ pub const FIRST_REQUEST_WITHIN: Duration = Duration::from_secs(10);
 /// request just then. Google's load balancers keep theirs longest, for 600 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(620);
 /// How often a full server without idle connections looks for one again.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// The open connections of a server.
 pub struct Connections {
     env: Env,
     max: u32,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     /// By their numbers.
     open: Mutex<BTreeMap<u64, Arc<Connection>>>,
 }
 
-/// The place of a connection, which is free again when this is dropped.
+/// The slot of a connection, which is free again when this is dropped.
 pub struct Admitted {
     pub connection: Arc<Connection>,
     number: u64,
     all: Arc<Connections>,
-    _place: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl Connections {
     pub fn new(env: &Env) -> Arc<Connections> {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         let max = (files / FILES_EACH).clamp(1, CONNECTIONS_MAX.into()) as u32;
-        let places = Arc::new(Semaphore::new(max as usize));
-        Arc::new(Connections { env: env.clone(), max, places, open: Mutex::default() })
+        let slots = Arc::new(Semaphore::new(max as usize));
+        Arc::new(Connections { env: env.clone(), max, slots, open: Mutex::default() })
     }
 
-    /// Waits for a place for a new connection.
+    /// Waits for a slot for a new connection.
     pub async fn admit(self: &Arc<Self>, from: IpAddr) -> Admitted {
-        let place = loop {
-            if self.places.available_permits() == 0 {
+        let slot = loop {
+            if self.slots.available_permits() == 0 {
                 self.evict_idlest();
             }
-            if let Ok(place) =
-                self.env.timeout(LOOK_EVERY, self.places.clone().acquire_owned()).await
+            if let Ok(slot) = self.env.timeout(POLL_EVERY, self.slots.clone().acquire_owned()).await
             {
-                break place.expect("it is never closed");
+                break slot.expect("it is never closed");
             }
         };
         let connection = Arc::new(Connection::new(&self.env, from));
         let mut open = lock(&self.open);
         let number = open.last_key_value().map_or(0, |(newest, _)| newest + 1);
         open.insert(number, connection.clone());
-        Admitted { connection, number, all: self.clone(), _place: place }
+        Admitted { connection, number, all: self.clone(), _slot: slot }
     }
 
     fn evict_idlest(&self) {
@@ -89,7 +88,7 @@ impl Connections {
 
     /// Waits until all connections have ended.
     pub async fn ended(&self) {
-        drop(self.places.acquire_many(self.max).await.expect("it is never closed"));
+        drop(self.slots.acquire_many(self.max).await.expect("it is never closed"));
     }
 }
 
@@ -156,7 +155,7 @@ impl Connection {
         Protected(self.clone())
     }
 
-    /// Waits until the server needs its place.
+    /// Waits until the server needs its slot.
     pub async fn evicted(&self) {
         self.eviction.notified().await;
     }
@@ -226,8 +225,8 @@ mod tests {
                 (served.connection.busy(), served.connection.protect(), waiting.connection.busy());
 
             connections.evict_idlest();
-            assert!(env.timeout(LOOK_EVERY, waiting.connection.evicted()).await.is_ok());
-            assert!(env.timeout(LOOK_EVERY, served.connection.evicted()).await.is_err());
+            assert!(env.timeout(POLL_EVERY, waiting.connection.evicted()).await.is_ok());
+            assert!(env.timeout(POLL_EVERY, served.connection.evicted()).await.is_err());
         });
     }
 

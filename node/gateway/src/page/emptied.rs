@@ -4,7 +4,7 @@ use crate::http::body::{Incoming, Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::protocols::sparql;
-use crate::share::Work;
+use crate::quota::Work;
 use beam_engine::{Emptied, QueryError, Request, Text};
 use beam_wire::env::Control;
 use serde_json::{Value, json};

@@ -1,9 +1,9 @@
-//! The read of whole graphs. It may take the time of a transfer, and needs a place.
+//! The read of whole graphs. It may take the time of a transfer, and needs a slot.
 
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::resolve;
-use crate::share::{Permit, Work};
+use crate::quota::{Permit, Work};
 use beam_client::{Answer, ClientError, Statement};
 use beam_wire::message::api::SMALL_GRAPH_FACTS_MAX;
 use beam_wire::own::own_statement;
@@ -11,7 +11,7 @@ use beam_wire::{Code, Position, Term, Version};
 use futures::future::select_ok;
 use std::time::Duration;
 
-/// Waits for a place for the download of one graph; none is the default graph. A small graph does
+/// Waits for a slot for the download of one graph; none is the default graph. A small graph does
 /// not wait for large ones.
 pub async fn permit(
     exchange: &Exchange<'_>,
@@ -21,9 +21,9 @@ pub async fn permit(
     match exchange.permit_within(Work::Download, Duration::ZERO).await {
         Ok(permit) => Ok(permit),
         Err(_) if Box::pin(is_small(exchange, graph, at)).await? => {
-            let places =
+            let slots =
                 [Work::Download, Work::SmallDownload].map(|work| Box::pin(exchange.permit(work)));
-            select_ok(places).await.map(|(permit, _)| permit)
+            select_ok(slots).await.map(|(permit, _)| permit)
         }
         Err(_) => exchange.permit(Work::Download).await,
     }

@@ -4,7 +4,7 @@
 use crate::access::{Amount, Caller, Charge, Holder, RUNNING_MAX};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
-use crate::share::{Permit, Work};
+use crate::quota::{Permit, Work};
 use beam_rdf::read::patch::EXPANSION_MAX;
 use beam_wire::Code;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ impl TemporaryFile {
 }
 
 impl Exchange<'_> {
-    /// Waits for a place until the time limit.
+    /// Waits for a slot until the time limit.
     pub async fn permit(&self, work: Work) -> Result<Permit, Problem> {
         self.permit_within(work, self.timeout()?).await
     }
@@ -50,42 +50,42 @@ impl Exchange<'_> {
     /// share, where it holds up no other.
     pub async fn permit_within(&self, work: Work, patience: Duration) -> Result<Permit, Problem> {
         let (caller, database) = (&self.caller, self.gateway.account_of(self.database));
-        let of_gateway = &self.gateway.budgets.shares;
-        let of_database = database.shares.get_or_init(|| of_gateway.for_database());
+        let of_gateway = &self.gateway.budgets.quotas;
+        let of_database = database.quotas.get_or_init(|| of_gateway.for_database());
         // Without tokens, there are no other callers.
         let of_token = caller
             .token
             .is_some()
-            .then(|| caller.account.shares.get_or_init(|| of_database.for_token()));
+            .then(|| caller.account.quotas.get_or_init(|| of_database.for_token()));
         let of_address = match &caller.holder {
-            Holder::Anonymous(visit) => Some(visit.shares()),
+            Holder::Anonymous(visit) => Some(visit.quotas()),
             Holder::Bearer | Holder::User(_) => None,
         };
 
         let (deadline, what) = (self.env().now() + patience, work.plural());
-        let mut _places = Vec::new();
-        for shares in of_address.into_iter().chain(of_token) {
+        let mut _slots = Vec::new();
+        for quotas in of_address.into_iter().chain(of_token) {
             let too_many = |_| {
                 Problem::too_many(format!(
                     "{caller} runs at most {} {what} at once",
-                    shares.places(work)
+                    quotas.slots(work)
                 ))
             };
-            _places
-                .push(self.env().timeout_at(deadline, shares.enter(work)).await.map_err(too_many)?);
+            _slots
+                .push(self.env().timeout_at(deadline, quotas.enter(work)).await.map_err(too_many)?);
         }
-        for (shares, scope) in [(of_database, " for this database"), (of_gateway, "")] {
-            _places.push(self.env().timeout_at(deadline, shares.enter(work)).await.map_err(
+        for (quotas, scope) in [(of_database, " for this database"), (of_gateway, "")] {
+            _slots.push(self.env().timeout_at(deadline, quotas.enter(work)).await.map_err(
                 |_| {
                     let detail = format!(
                         "too many requests: {} {what} run on this gateway{scope}",
-                        shares.places(work)
+                        quotas.slots(work)
                     );
                     Problem::of_code(Code::Overloaded, detail)
                 },
             )?);
         }
-        Ok(Permit { _places, _accounts: [caller.account.clone(), database] })
+        Ok(Permit { _slots, _accounts: [caller.account.clone(), database] })
     }
 
     /// A temporary file. All those of a caller may be as large as the rows of its largest patch.

@@ -15,7 +15,7 @@ use crate::http::encoding::Coding;
 use crate::http::negotiate::{BINARY_RDF, GRAPHS, essence, list};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
-use crate::share::Work;
+use crate::quota::Work;
 use beam_client::{Builder, BulkTransaction, Receipt};
 use beam_client_core::{LoadId, NamedLoad};
 use beam_engine::MEMORY_BYTES;

@@ -178,9 +178,9 @@ async fn update(
         });
     }
     let committing = async {
-        let (id, look) = write.begin().await?;
+        let (id, observation) = write.begin().await?;
         let record = Record { id, request: request_of(statement), facts: 0, has_created: false };
-        write.commit(look, Attempted::Update(statement), record, timeout).await
+        write.commit(observation, Attempted::Update(statement), record, timeout).await
     };
     Box::pin(committing).await
 }
@@ -209,10 +209,11 @@ async fn upload(
     facts: &mut dyn Facts,
     all_prefixes: &mut Vec<(String, String)>,
 ) -> Result<Committed, Problem> {
-    let (id, look) = write.begin().await?;
+    let (id, observation) = write.begin().await?;
     let client = exchange.client()?;
-    let transaction = client.bulk_as(id, look.version);
-    let mut draft = Draft { id, version: look.version, is_repeat: look.is_repeat(), transaction };
+    let transaction = client.bulk_as(id, observation.version);
+    let mut draft =
+        Draft { id, version: observation.version, is_repeat: observation.is_repeat(), transaction };
     let Gathered { request, facts, has_created, prefixes, advance } =
         facts.gather(&mut draft).await?;
     exchange.record.rows(facts);
@@ -223,7 +224,7 @@ async fn upload(
         (Record { id, request, facts, has_created }, exchange.caller.limits.commit_timeout(facts));
     let Some(advance) = advance else {
         return write
-            .commit(look, Attempted::Upload(&mut draft.transaction), record, timeout)
+            .commit(observation, Attempted::Upload(&mut draft.transaction), record, timeout)
             .await;
     };
     let has_moved = || {

@@ -17,8 +17,8 @@ use crate::protocols::rdf4j::{self, graphdb, namespaces, operation, repositories
 use crate::protocols::sparql::{self, Endpoint as Sparql};
 use crate::protocols::store::{self, Endpoint as Store};
 use crate::protocols::{changes, shacl};
+use crate::quota::Work;
 use crate::rights::Right;
-use crate::share::Work;
 use crate::{login, mcp};
 
 const SPARQL: Family =

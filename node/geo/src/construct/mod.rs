@@ -24,7 +24,7 @@ mod tests;
 
 pub use collection::{Collection, Needed};
 
-use crate::sphere::{EARTH_RADIUS, in_one_turn};
+use crate::sphere::{EARTH_RADIUS, in_one_revolution};
 use crate::{Budget, Error, Geometry, Result};
 use buffer::Surface;
 use geo_types::{
@@ -186,7 +186,7 @@ impl Geometry {
 
     fn combine(&self, operation: Operation, other: &Self, budget: &dyn Budget) -> Result<Self> {
         let operands = self.in_one_system(other, budget)?;
-        let aligned = in_one_turn(operands, budget)?;
+        let aligned = in_one_revolution(operands, budget)?;
         let operands = aligned.as_deref().map_or(operands, |[a, b]| [a, b]);
         operands.into_iter().try_for_each(Self::check_magnitude)?;
 

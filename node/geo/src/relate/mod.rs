@@ -66,7 +66,7 @@ fn metered<T>(
     decide: impl FnOnce(&Geometry, &Geometry, &mut Meter<'_>) -> Result<T>,
 ) -> Result<T> {
     let both = a.in_one_system(b, budget)?;
-    let aligned = crate::sphere::in_one_turn(both, budget)?;
+    let aligned = crate::sphere::in_one_revolution(both, budget)?;
     as_written(aligned.as_deref().map_or(both, |[a, b]| [a, b]), budget, decide)
 }
 

@@ -15,9 +15,9 @@ mod foot;
 mod nearest;
 mod outline;
 pub(crate) mod parts;
+mod revolutions;
 #[cfg(test)]
 pub(crate) mod tests;
-mod turns;
 mod vector;
 
 pub(crate) use angles::{sin_cos, wrap};
@@ -27,7 +27,7 @@ use crate::{Budget, Geometry, Result};
 use area::ring_area;
 use geo_types::Coord;
 use outline::Outline;
-pub(crate) use turns::in_one_turn;
+pub(crate) use revolutions::in_one_revolution;
 
 use parts::{Part, try_each_part};
 use std::sync::{Arc, OnceLock};
@@ -53,7 +53,7 @@ impl Geometry {
             (geo_types::Geometry::Point(a), geo_types::Geometry::Point(b)) => {
                 angles::between(a.0, b.0)
             }
-            _ if turns::intersect(self, other, budget)? => 0.0,
+            _ if revolutions::intersect(self, other, budget)? => 0.0,
             (geo_types::Geometry::Point(point), _) => {
                 nearest::to_point(other.outline(budget)?, point.0, budget)?
             }

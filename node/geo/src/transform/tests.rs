@@ -1,7 +1,7 @@
 use super::STRAY_METRES;
 use crate::read::tests::{read, written};
 use crate::system::Grid;
-use crate::windows::places::GRID_STRETCH_MAX;
+use crate::windows::system_boxes::GRID_STRETCH_MAX;
 use crate::{Error, Format, Geometry, Relation, System, Unlimited};
 use geo_types::Coord;
 use rand::rngs::StdRng;

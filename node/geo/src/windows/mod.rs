@@ -7,11 +7,11 @@
 //! strips and the small parts are then divided into the groups that leave out the most area.
 
 mod groups;
-pub(crate) mod places;
+pub(crate) mod system_boxes;
 #[cfg(test)]
 mod tests;
 
-pub use places::SystemBoxes;
+pub use system_boxes::SystemBoxes;
 
 use crate::sphere::parts::{Part, each_part};
 use crate::sphere::{EARTH_RADIUS, sin_cos, wrap};

@@ -74,7 +74,7 @@ impl LeaderClock {
         let earlier =
             self.by_messages.map_or(stated, |(at, bounds)| bounds.after(between(at, now)));
         let bounds = stated.intersect(earlier).unwrap_or_else(|_| {
-            reached(Branch::ClockSpeedDoubted);
+            reached(Branch::ClockSpeedDiffers);
             self.speed_fault_until = now + FAULT_LASTS;
             stated
         });
@@ -102,7 +102,7 @@ impl LeaderClock {
                 self.wall_fault.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed)
             }
             Err(gap) => {
-                reached(Branch::WallClockDoubted);
+                reached(Branch::WallClockDiffers);
                 let difference = Duration::try_from_secs_f64(gap + error).unwrap_or(Duration::MAX);
                 self.wall_fault = Some((ours.steady + FAULT_LASTS, difference));
                 None

@@ -7,7 +7,7 @@ use rustix::io::Errno;
 use std::io;
 
 /// The remedy for damaged files.
-pub(crate) const REBUILDS_ITSELF: &str = "Put the file back if you have it. Beside a sound \
+pub(crate) const REBUILDS_ITSELF: &str = "Put the file back if you have it. With a healthy \
     majority of other voters, the node does `beam log rebuild` by itself. See \"A log node reports \
     damage\" in docs/recover/recovery.md";
 

@@ -1,10 +1,10 @@
 use super::{hex, name, two_voters};
 use crate::consensus::chosen::Flushed;
+use crate::consensus::failover::Missed;
 use crate::consensus::messages::{
     Candidacy, Form, HeartbeatAnswer, HeartbeatBody, SnapshotBody, Span, VoteBody, encode,
 };
 use crate::consensus::read_index::{Leads, Position};
-use crate::consensus::succession::Missed;
 use crate::local_reads::messages::{
     Echo, ProcessTime, Promise, Reading, Renewal, Statement, WallTime,
 };
@@ -117,7 +117,7 @@ fn raft_messages_keep_their_bytes() {
         ("position", own(Position { vote: vote(3), leads: Some(leads) })),
         ("vote", own(VoteBody::Vote(candidacy(false)))),
         ("pre_vote", own(VoteBody::PreVote(candidacy(false)))),
-        ("succession", own(VoteBody::Succession(candidacy(true)))),
+        ("succession", own(VoteBody::Failover(candidacy(true)))),
         ("voted", of_openraft(VoteResponse::<LogTypes>::new(Vote::new(4, 7), Some(id(8)), true))),
         ("snapshot", own(SnapshotBody { vote: vote(3), meta, data })),
         ("snapshot_installed", of_openraft(SnapshotResponse::<LogTypes> { vote: vote(3) })),

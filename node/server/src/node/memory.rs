@@ -103,16 +103,16 @@ impl MemoryPlan {
     }
 }
 
-/// Where a gateway runs.
+/// The process in which a gateway runs.
 #[derive(Clone, Copy, Debug)]
-pub enum GatewayPlace {
+pub enum GatewayProcess {
     /// In a process of its own.
     Alone,
     /// In the process of a node.
     BesideNode,
 }
 
-impl GatewayPlace {
+impl GatewayProcess {
     /// What its budgets may take. None unless a container or a systemd unit limits the process.
     pub fn memory_bytes(self, root: &Path) -> Option<u64> {
         let limit_bytes = group_limits(root)
@@ -120,8 +120,8 @@ impl GatewayPlace {
             .min()
             .filter(|limit| Some(*limit) < machine_bytes(root))?;
         Some(match self {
-            GatewayPlace::Alone => limit_bytes / 3 * 2,
-            GatewayPlace::BesideNode => limit_bytes / 6,
+            GatewayProcess::Alone => limit_bytes / 3 * 2,
+            GatewayProcess::BesideNode => limit_bytes / 6,
         })
     }
 }

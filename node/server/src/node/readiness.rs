@@ -29,7 +29,7 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
 const TAIL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The pause between two looks at the roles.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// Why a node is not ready.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -94,7 +94,7 @@ impl Monitor {
                 Ok(goal) => self.follow(goal).await,
                 Err(error) => self.set(Err(self.without_log(error.message))),
             }
-            self.env.sleep(LOOK_EVERY).await;
+            self.env.sleep(POLL_EVERY).await;
         }
     }
 
@@ -106,7 +106,7 @@ impl Monitor {
             let state = self.check(goal).await;
             let is_ready = state.is_ok();
             self.set(state);
-            self.env.sleep(LOOK_EVERY).await;
+            self.env.sleep(POLL_EVERY).await;
             if !is_ready && self.env.now() >= outdated {
                 return;
             }
@@ -175,7 +175,7 @@ pub(super) async fn watch_liveness(
             tracing::error!("this node fails its liveness check, so that it is restarted: {why}");
         }
         needs_restart.update(|known| *known = why);
-        env.sleep(LOOK_EVERY * 4).await;
+        env.sleep(POLL_EVERY * 4).await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::config::ConfigChecks;
 use super::restore::RestoreStep;
-use super::turns::Turn;
+use super::stop_order::Turn;
 use super::{audit, calls};
 use crate::trust::Trust;
 use beam_api::ApiRole;

@@ -1,7 +1,7 @@
 //! Finds the terms of a shapes graph that have no effect: unknown ones, and known ones where the
 //! parser does not look for them.
 
-use super::places::{CONSTRAINTS, NodeRole, Places, is_of_shapes, known_terms};
+use super::roles::{CONSTRAINTS, NodeRole, NodeRoles, is_of_shapes, known_terms};
 use crate::graph::{ShapesGraph, boolean, sh};
 use crate::model::{Shape, Shapes, Test};
 use crate::parse::{self, PATH_OPERATORS};
@@ -56,7 +56,7 @@ pub type Uses<'g> = BTreeMap<(&'g str, String), Vec<&'g Term>>;
 
 struct Search<'g> {
     graph: &'g ShapesGraph,
-    places: &'g Places<'g>,
+    node_roles: &'g NodeRoles<'g>,
     in_force: BTreeMap<&'g Term, &'g Shape>,
     /// The components that the graph defines, by the properties of their parameters.
     components: BTreeMap<&'g str, Vec<&'g Term>>,
@@ -65,10 +65,10 @@ struct Search<'g> {
 pub fn without_effect<'g>(
     graph: &'g ShapesGraph,
     shapes: &'g Shapes,
-    places: &'g Places<'g>,
+    node_roles: &'g NodeRoles<'g>,
 ) -> Uses<'g> {
     let in_force = shapes.all.iter().map(|shape| (&shape.node, shape)).collect();
-    let mut search = Search { graph, places, in_force, components: BTreeMap::new() };
+    let mut search = Search { graph, node_roles, in_force, components: BTreeMap::new() };
     for component in parse::components(graph) {
         for (_, property) in search.parameters(component) {
             search.components.entry(property).or_default().push(component);
@@ -97,7 +97,7 @@ pub fn without_effect<'g>(
 /// other things, such as a report.
 pub fn loses_a_check(
     graph: &ShapesGraph,
-    places: &Places<'_>,
+    node_roles: &NodeRoles<'_>,
     node: &Term,
     (term, reason): &(&str, String),
 ) -> bool {
@@ -107,7 +107,7 @@ pub fn loses_a_check(
         || graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS]);
     let is_harmless = HARMLESS.split(' ').any(|own| own == name)
         || (is_class && !is_misspelt_class)
-        || places.has(node, NodeRole::Inert)
+        || node_roles.has(node, NodeRole::Inert)
         || graph.is_on(node, "deactivated");
     // The W3C's tests demand that a component without all of its parameters is ignored, also a
     // lone count in a node shape, and that only `true` turns sh:uniqueLang on, and not `1`.
@@ -128,8 +128,8 @@ pub fn loses_a_check(
     };
     let is_of_a_shape = graph.0[node].keys().any(is_shape_term)
         || graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")])
-        || places.nested.contains(node)
-        || places.has(node, NodeRole::Query);
+        || node_roles.nested.contains(node)
+        || node_roles.has(node, NodeRole::Query);
     is_of_a_shape && !is_harmless && !is_incomplete && !is_off
 }
 
@@ -198,7 +198,7 @@ impl<'g> Search<'g> {
         if !known_terms().any(|known| known == name) {
             return Some(why_unknown(name, known_terms()));
         }
-        let misplaced = self.places.why_misplaced(node, name);
+        let misplaced = self.node_roles.why_misplaced(node, name);
         misplaced
             .or_else(|| self.why_not_value(node, name).map(String::from))
             .or_else(|| self.why_not_beside(node, name))
@@ -246,7 +246,7 @@ impl<'g> Search<'g> {
         }
         let reason = match name {
             "deactivated" | "severity" | "message"
-                if self.places.has(node, NodeRole::Annotation) =>
+                if self.node_roles.has(node, NodeRole::Annotation) =>
             {
                 self.why_not_annotation(node, name)?
             }

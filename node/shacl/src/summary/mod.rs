@@ -2,7 +2,7 @@
 //! no effect.
 
 mod ineffective;
-mod places;
+mod roles;
 
 use super::graph::ShapesGraph;
 use super::model::{Shape, ShapeTarget, Shapes, Test};
@@ -12,7 +12,7 @@ use beam_engine::{Limits, Memory, Result};
 use beam_wire::Term;
 use beam_wire::env::Env;
 use beam_wire::shacl::{SH, shown};
-use places::{NodeRole, Places, is_of_shapes};
+use roles::{NodeRole, NodeRoles, is_of_shapes};
 use std::collections::BTreeSet;
 
 /// The search for a name passes so many blank nodes at most. Each step looks at the whole graph.
@@ -49,10 +49,10 @@ impl ShapesSummary {
             &Meter::new(&limits, env, &memory, "the shapes"),
         )?;
 
-        let places = Places::of(graph, &shapes);
-        let uses = ineffective::without_effect(graph, &shapes, &places).into_iter();
+        let node_roles = NodeRoles::of(graph, &shapes);
+        let uses = ineffective::without_effect(graph, &shapes, &node_roles).into_iter();
         let mut warnings = Vec::from_iter(uses.map(|(key, nodes)| no_effect(graph, key, &nodes)));
-        warnings.extend(unused(graph, &shapes, &places));
+        warnings.extend(unused(graph, &shapes, &node_roles));
 
         let slow = shapes.all.iter().filter(|shape| has_unconnected_query(shape));
         Ok(ShapesSummary {
@@ -80,10 +80,10 @@ impl ShapesSummary {
 
 /// A sentence for each constraint or target that has no effect, so that invalid data would pass.
 pub(crate) fn lost_checks(graph: &ShapesGraph, shapes: &Shapes) -> Vec<String> {
-    let places = Places::of(graph, shapes);
+    let node_roles = NodeRoles::of(graph, shapes);
     let mut lost = Vec::new();
-    for (key, mut nodes) in ineffective::without_effect(graph, shapes, &places) {
-        nodes.retain(|node| ineffective::loses_a_check(graph, &places, node, &key));
+    for (key, mut nodes) in ineffective::without_effect(graph, shapes, &node_roles) {
+        nodes.retain(|node| ineffective::loses_a_check(graph, &node_roles, node, &key));
         if !nodes.is_empty() {
             lost.push(no_effect(graph, key, &nodes));
         }
@@ -100,14 +100,15 @@ fn no_effect(graph: &ShapesGraph, (iri, reason): (&str, String), nodes: &[&Term]
 
 /// The shapes that are not in force, although nothing has deactivated them. A part of such a shape
 /// is not listed.
-fn unused(graph: &ShapesGraph, shapes: &Shapes, places: &Places<'_>) -> Option<String> {
+fn unused(graph: &ShapesGraph, shapes: &Shapes, node_roles: &NodeRoles<'_>) -> Option<String> {
     let in_force = BTreeSet::from_iter(shapes.all.iter().map(|shape| &shape.node));
     let mut nodes = Vec::new();
     for (node, properties) in &graph.0 {
         let has_constraint =
             properties.keys().any(|predicate| predicate.strip_prefix(SH).is_some_and(is_of_shapes));
-        let is_outermost =
-            has_constraint && places.has(node, NodeRole::Shape) && !places.nested.contains(node);
+        let is_outermost = has_constraint
+            && node_roles.has(node, NodeRole::Shape)
+            && !node_roles.nested.contains(node);
         let is_node_shape = graph.all(node, "property").next().is_some()
             || graph.is_a(node, &[&format!("{SH}NodeShape")]);
         let is_listed = is_outermost || (is_node_shape && matches!(node, Term::Iri(_)));

@@ -22,7 +22,7 @@ mod updates;
 use crate::algebra::{Element, Query, TriplePattern, Update};
 use crate::dialect::{Dialect, Peer, RDF4J_PREFIXES};
 use crate::error::{Error, Fault, Read, short};
-use crate::place;
+use crate::location;
 use crate::tokens::{Kind, Lexer, Token, broken_iri};
 use beam_functions::{Budget, Unlimited};
 use oxiri::Iri;
@@ -286,7 +286,7 @@ impl<'t> Parser<'t> {
             self.depth -= 1;
             return Ok(());
         }
-        let (line, column) = place::line_column(self.text, open.at);
+        let (line, column) = location::line_column(self.text, open.at);
         let opened = format!("the `{}` of line {line}, column {column}", open.text);
         Err(match self.next.text {
             "" => open.wrong(format!("this `{}` is never closed: `{sign}` is missing", open.text)),

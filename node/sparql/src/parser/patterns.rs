@@ -4,7 +4,7 @@ use super::Parser;
 use super::triples::Template;
 use crate::algebra::{Element, Expression, Name, Pattern, TriplePattern, Values};
 use crate::error::{Fault, Read, short};
-use crate::place;
+use crate::location;
 use crate::tokens::{Kind, Token};
 use crate::words::{self, MODIFIERS, PATTERNS};
 use oxrdf::vocab::rdf;
@@ -143,7 +143,7 @@ impl<'t> Parser<'t> {
     fn no_pattern(&self, open: Token<'t>) -> Fault {
         let word = self.next.text;
         if words::is_one_of(word, &MODIFIERS) {
-            let (line, column) = place::line_column(self.text, open.at);
+            let (line, column) = location::line_column(self.text, open.at);
             let word = word.to_uppercase();
             let opened = format!("the `{{` of line {line}, column {column} is still open");
             return self

@@ -209,6 +209,6 @@ fn invalid(token: Token<'_>, error: &oxiri::IriParseError) -> Fault {
     let reason: String = error.to_string().chars().take(200).collect();
     token.wrong(format!(
         "this IRI is not valid: {}",
-        reason.replace(crate::place::is_invisible, "\u{FFFD}")
+        reason.replace(crate::location::is_invisible, "\u{FFFD}")
     ))
 }

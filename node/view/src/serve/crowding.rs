@@ -25,7 +25,7 @@ pub struct Crowding {
 }
 
 /// Lets a slice run until this is dropped.
-pub struct Turn {
+pub struct CorePermit {
     /// Whether the tenant of the slice wants all cores.
     pub is_crowded: bool,
     _core: Option<OwnedSemaphorePermit>,
@@ -37,11 +37,11 @@ impl Crowding {
     }
 
     /// Waits until a slice of a long query may run.
-    pub async fn enter(&self, env: &Env, tenant: &Name) -> Turn {
+    pub async fn enter(&self, env: &Env, tenant: &Name) -> CorePermit {
         let cores = self.cores_of(tenant);
         let is_crowded = Arc::strong_count(&cores) >= self.cores.max(2);
         let core = env.timeout(WAIT_MAX, cores.acquire_owned()).await;
-        Turn { is_crowded, _core: core.ok().map(|core| core.expect("it is never closed")) }
+        CorePermit { is_crowded, _core: core.ok().map(|core| core.expect("it is never closed")) }
     }
 
     fn cores_of(&self, tenant: &Name) -> Arc<Semaphore> {

@@ -20,7 +20,7 @@ pub(super) const TIME: &[u8] = b"time/";
 /// A checkpoint rewrites the newest piece, which takes 11 kB at most.
 const PIECE_SECONDS: u64 = 1024;
 
-/// See the top of this file.
+/// A sparse table from the time of the log to its indexes.
 #[derive(Debug, Default)]
 pub struct Timeline {
     marks: VecDeque<Mark>,

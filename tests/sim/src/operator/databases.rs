@@ -8,7 +8,7 @@ use crate::check::history::Call;
 use crate::check::{Checker, Seen};
 use crate::scenario::{Event, Kind, Scenario};
 use crate::site::Site;
-use crate::work::places::LIES_AT;
+use crate::work::geometries::LIES_AT;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Analyzer, Client, ClientError, Copied, CopyOptions, Position};
 use beam_testbed::name;

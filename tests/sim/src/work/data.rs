@@ -5,7 +5,7 @@
 //! give them texts and geometries. Each write also adds a mark with its own number, by which the
 //! checkers find it in the log.
 
-use super::places::{LIES_AT, Square, WKT};
+use super::geometries::{LIES_AT, Square, WKT};
 use crate::chance::Chance;
 use beam_wire::Term;
 use beam_wire::term::XSD;

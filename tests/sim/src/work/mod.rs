@@ -3,9 +3,9 @@
 
 pub mod ballast;
 pub mod data;
+pub mod geometries;
 mod open;
 mod past;
-pub mod places;
 mod reads;
 pub mod shapes;
 mod writes;

@@ -1,7 +1,7 @@
-//! Packets in flight between places, and the thread that delivers them.
+//! Packets in flight between locations, and the thread that delivers them.
 
 use super::socket::Datagrams;
-use super::{Link, Place};
+use super::{Link, Location};
 use crate::{now, tasks};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -28,8 +28,8 @@ pub struct Emulation<P> {
 
 struct Shared<P> {
     began: Instant,
-    /// Gives the place of an address; none for addresses outside of this WAN.
-    place: Box<dyn Fn(SocketAddr) -> Option<P> + Send + Sync>,
+    /// Gives the location of an address; none for addresses outside of this WAN.
+    location: Box<dyn Fn(SocketAddr) -> Option<P> + Send + Sync>,
     link: LinkBetween<P>,
     state: Mutex<State<P>>,
     /// Whether anything is cut. Packets that are sent directly need not lock the state otherwise.
@@ -74,9 +74,9 @@ enum Content {
     Bytes(oneshot::Sender<()>),
 }
 
-impl<P: Place> Emulation<P> {
+impl<P: Location> Emulation<P> {
     pub fn start(
-        place: impl Fn(SocketAddr) -> Option<P> + Send + Sync + 'static,
+        location: impl Fn(SocketAddr) -> Option<P> + Send + Sync + 'static,
         link: impl Fn(&P, &P) -> Option<Link> + Send + Sync + 'static,
     ) -> io::Result<Arc<Self>> {
         let state = State {
@@ -90,7 +90,7 @@ impl<P: Place> Emulation<P> {
         };
         let shared = Arc::new(Shared {
             began: now(),
-            place: Box::new(place),
+            location: Box::new(location),
             link: Box::new(link),
             state: Mutex::new(state),
             has_cuts: AtomicBool::new(false),
@@ -103,7 +103,7 @@ impl<P: Place> Emulation<P> {
 
     /// The path and network to an address; none if packets to it are sent directly.
     pub fn route(&self, from: &P, to: SocketAddr) -> Option<((P, P), Link)> {
-        let path = (from.clone(), (self.shared.place)(to)?);
+        let path = (from.clone(), (self.shared.location)(to)?);
         // A path without a network can be cut, too.
         let is_cut =
             || self.shared.has_cuts.load(Relaxed) && self.shared.state().parted.contains(&path);
@@ -209,7 +209,7 @@ impl<P> Shared<P> {
     }
 }
 
-impl<P: Place> Shared<P> {
+impl<P: Location> Shared<P> {
     fn deliver(&self) {
         let mut state = self.state();
         while !state.ended {
@@ -240,7 +240,7 @@ impl<P: Place> Shared<P> {
     }
 }
 
-impl<P: Place> State<P> {
+impl<P: Location> State<P> {
     /// The number of a link, and when a packet that is sent now leaves its queue; none if the
     /// packet is dropped.
     fn departure(&mut self, path: &(P, P), link: Link, bytes: usize) -> Option<(u64, Instant)> {

@@ -1,6 +1,6 @@
-//! A UDP socket in a place, for quinn.
+//! A UDP socket in a location, for quinn.
 
-use super::Place;
+use super::Location;
 use super::emulation::{Emulation, mix, unit};
 use crate::Env;
 use crate::sockets::{Sockets, UdpSockets};
@@ -19,17 +19,17 @@ const HEADER_BYTES: usize = 28;
 const SEND_ATTEMPTS: usize = 20;
 const SEND_AGAIN_AFTER: Duration = Duration::from_micros(50);
 
-/// Opens a socket in a place.
-pub fn bind<P: Place>(
+/// Opens a socket in a location.
+pub fn bind<P: Location>(
     wan: &Arc<Emulation<P>>,
     env: &Env,
     address: SocketAddr,
-    place: P,
+    location: P,
 ) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     let udp = UdpSockets.bind(env, address)?;
     let (wan, chance) = (wan.clone(), AtomicU64::new(env.random_u64()));
     let open = Arc::new(RwLock::new(Some(udp.clone())));
-    Ok(Arc::new(TransmitBy(Socket { wan, place, udp, open, chance })))
+    Ok(Arc::new(TransmitBy(Socket { wan, location, udp, open, chance })))
 }
 
 /// Packets in flight: a transmit of quinn, which may be several of the same size.
@@ -65,7 +65,7 @@ impl Datagrams {
 
 struct Socket<P> {
     wan: Arc<Emulation<P>>,
-    place: P,
+    location: P,
     udp: Arc<dyn AsyncUdpSocket>,
     open: OpenSocket,
     /// The state of its random numbers.
@@ -98,13 +98,13 @@ impl<P> std::fmt::Debug for Socket<P> {
     }
 }
 
-impl<P: Place> Transmitter for Socket<P> {
+impl<P: Location> Transmitter for Socket<P> {
     fn socket(&self) -> &Arc<dyn AsyncUdpSocket> {
         &self.udp
     }
 
     fn transmit(&self, transmit: &Transmit) -> io::Result<()> {
-        let Some((path, link)) = self.wan.route(&self.place, transmit.destination) else {
+        let Some((path, link)) = self.wan.route(&self.location, transmit.destination) else {
             return self.udp.try_send(transmit);
         };
         let packets =

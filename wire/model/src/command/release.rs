@@ -17,7 +17,8 @@ pub const RELEASE_FORMAT: u16 = 5;
 /// In the place where other bodies name their compression, it has a 254.
 const HEAD: [u8; 3] = [RELEASE_FORMAT.to_le_bytes()[0], RELEASE_FORMAT.to_le_bytes()[1], 254];
 
-/// See the top of this file. The envelope of the entry names the database.
+/// Frees the parts of a transaction that will not be committed. The envelope of the entry names the
+/// database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     /// The transaction.

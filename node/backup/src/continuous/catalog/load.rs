@@ -5,7 +5,7 @@ use super::{Catalog, EpochRecord, RecordNotes, list_bases};
 use crate::bucket::{Bucket, BucketError};
 use crate::continuous::image::Manifest;
 use crate::continuous::names::{
-    BASES, ChunkName, EPOCHS, LOG, OWNER, SignName, claim_of, epoch_of,
+    BASES, ChunkName, EPOCHS, HeartbeatName, LOG, OWNER, claim_of, epoch_of,
 };
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_wire::env::Env;
@@ -13,8 +13,8 @@ use beam_wire::message::log::LogIdentity;
 use beam_wire::{Epoch, Name, Timestamp, Version, codec};
 use std::collections::BTreeSet;
 
-/// The newest signs of an epoch that are tried for its record.
-const SIGNS_TRIED: usize = 2;
+/// The newest heartbeats of an epoch that are tried for its record.
+const HEARTBEATS_TRIED: usize = 2;
 
 /// The newest entry of a backup's current epoch. It is found by names alone, so it needs no key.
 pub async fn newest_version(env: &Env, bucket: &Bucket) -> Result<Option<Version>> {
@@ -84,17 +84,17 @@ impl Catalog {
         }
     }
 
-    /// Adds the newer claims and signs. Returns whether the bucket still has the last known sign,
-    /// or a later one.
+    /// Adds the newer claims and heartbeats. Returns whether the bucket still has the last known
+    /// heartbeat, or a later one.
     pub(crate) async fn add_signs(&mut self, env: &Env, bucket: &Bucket) -> Result<bool> {
-        let after = self.signs.last().map(SignName::before);
+        let after = self.heartbeats.last().map(HeartbeatName::before);
         let listed = bucket.list(env, OWNER, after.as_deref()).await?;
         self.claimed = listed.iter().filter_map(|object| claim_of(&object.name)).max().unwrap_or(0);
 
-        let signs: Vec<SignName> =
-            listed.iter().filter_map(|object| SignName::parse(&object.name)).collect();
-        self.signs.extend(&signs);
-        Ok(!signs.is_empty())
+        let heartbeats: Vec<HeartbeatName> =
+            listed.iter().filter_map(|object| HeartbeatName::parse(&object.name)).collect();
+        self.heartbeats.extend(&heartbeats);
+        Ok(!heartbeats.is_empty())
     }
 
     /// Adds the chunks of an epoch that have entries after an index.
@@ -151,13 +151,13 @@ impl Catalog {
         check_logs(bucket, &logs)?;
 
         for epoch in self.heads().into_keys() {
-            let signs = self
-                .signs
+            let heartbeats = self
+                .heartbeats
                 .iter()
                 .rev()
-                .filter(|sign| sign.version.epoch == epoch)
-                .take(SIGNS_TRIED);
-            for name in Vec::from_iter(signs.map(SignName::object)) {
+                .filter(|heartbeat| heartbeat.version.epoch == epoch)
+                .take(HEARTBEATS_TRIED);
+            for name in Vec::from_iter(heartbeats.map(HeartbeatName::object)) {
                 if self.read_record(env, bucket, epoch, &name).await?.is_some() {
                     break;
                 }
@@ -210,7 +210,7 @@ impl Catalog {
                 }
                 Ok(Some((log, notes)))
             }
-            // Pruning has deleted a sign since it was listed.
+            // Pruning has deleted a heartbeat since it was listed.
             Err(BucketError::Missing { .. }) => Ok(None),
             Err(error @ (BucketError::Unreadable { .. } | BucketError::WrongKey { .. })) => {
                 self.unread.push((epoch, error));

@@ -141,9 +141,10 @@ fn names_are_stable() {
     );
     let linked = add(&mut Catalog::default(), 3, [1, 4], [5, 6]);
     assert_eq!(ChunkName::parse("log/1/00000000000000000004-1-0-0-0-3-0-5-6"), Some(linked));
-    let sign = SignName::parse("owner/00000000000000000003-0000000002-7-22-6-8-9").unwrap();
+    let heartbeat =
+        HeartbeatName::parse("owner/00000000000000000003-0000000002-7-22-6-8-9").unwrap();
     assert_eq!(
-        (sign.claim, sign.version, sign.mark, sign.writer),
+        (heartbeat.claim, heartbeat.version, heartbeat.mark, heartbeat.writer),
         (3, base.version, EntryHash(6), 8)
     );
     for other in [

@@ -115,18 +115,18 @@ impl Catalog {
             ));
         }
         // A clock that is set back while the log is idle leaves no setback, but contradicts the
-        // signs of that time.
-        let mut signs = self.signs.iter().filter(|sign| {
-            sign.version.epoch == epoch
-                && Some(sign.version.index) < cut.before.map(|(index, _)| index)
+        // heartbeats of that time.
+        let mut heartbeats = self.heartbeats.iter().filter(|heartbeat| {
+            heartbeat.version.epoch == epoch
+                && Some(heartbeat.version.index) < cut.before.map(|(index, _)| index)
         });
-        if let Some(sign) =
-            signs.rfind(|sign| is_setback(sign.complete_at, time) && sign.complete_at <= now(env))
-        {
+        if let Some(heartbeat) = heartbeats.rfind(|heartbeat| {
+            is_setback(heartbeat.complete_at, time) && heartbeat.complete_at <= now(env)
+        }) {
             return Some(format!(
                 "a clock was wrong: the log still ended at version {} at {}, and later entries \
                  have earlier times",
-                sign.version, sign.complete_at
+                heartbeat.version, heartbeat.complete_at
             ));
         }
         let newest = self.heads().get(&epoch).map(|head| head.version.index);

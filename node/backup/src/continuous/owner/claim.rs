@@ -7,7 +7,7 @@ use crate::continuous::catalog::{Catalog, EpochRecord, RecordNotes, Span};
 use crate::continuous::chunks::Author;
 use crate::continuous::keys::check_keeps_keys;
 use crate::continuous::names::{
-    ChunkName, EntryHash, OWNER, SignName, claim_object, claim_of, epoch_object,
+    ChunkName, EntryHash, HeartbeatName, OWNER, claim_object, claim_of, epoch_object,
 };
 use crate::continuous::{ContinuousError, Result, now};
 use beam_remote::log::RemoteLog;
@@ -26,8 +26,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(3);
 const SILENT_AFTER: Duration = LOOK_EVERY.saturating_mul(2).saturating_add(ANSWER_WITHIN);
 /// How often a claimant looks for that answer.
 const LISTEN_EVERY: Duration = Duration::from_secs(1);
-/// How often an owner leaves a sign of life.
-const SIGN_EVERY: Duration = Duration::from_secs(60);
+/// How often an owner leaves a heartbeat.
+const HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
 
 /// A writer that wants to extend a backup.
 pub(in crate::continuous) struct Claimant {
@@ -43,8 +43,8 @@ pub(in crate::continuous) struct Claimant {
     pub takes_over: bool,
     /// The writer may lack keys that the last one had.
     pub drops_keys: bool,
-    /// The last sign of an owner that has not answered.
-    pub silent: Option<SignName>,
+    /// The last heartbeat of an owner that has not answered.
+    pub silent: Option<HeartbeatName>,
 }
 
 /// The right to extend a backup, until a higher claim appears.
@@ -53,12 +53,12 @@ pub(in crate::continuous) struct Claim {
     bucket: Bucket,
     pub cluster: Cluster,
     pub continuation: Continuation,
-    /// The content of each sign.
+    /// The content of each heartbeat.
     content: Vec<u8>,
-    /// The last sign that is known to be in the bucket.
-    signed: SignName,
-    /// The next sign, which has the newest confirmed entry.
-    next: SignName,
+    /// The last heartbeat that is known to be in the bucket.
+    last_heartbeat: HeartbeatName,
+    /// The next heartbeat, which has the newest confirmed entry.
+    next: HeartbeatName,
     sign_at: Instant,
     look_at: Instant,
 }
@@ -87,7 +87,7 @@ impl Claimant {
             outcome => outcome?,
         };
         let claim = Box::pin(self.establish(catalog, cluster, number, continuation)).await?;
-        match claim.signed.writer {
+        match claim.last_heartbeat.writer {
             0 if catalog.was_followed() => claim.cluster.note_claim(number).await?,
             _ => claim.cluster.note_owned().await?,
         }
@@ -117,8 +117,8 @@ impl Claimant {
         // Two claimants must not draw the same number.
         let number = highest.saturating_add(1 + (self.env.random_u64() >> 32));
         self.bucket.put(&self.env, &claim_object(number), Vec::new()).await?;
-        if let Some(sign) = stranger {
-            self.listen(sign).await?;
+        if let Some(heartbeat) = stranger {
+            self.listen(heartbeat).await?;
         }
 
         catalog.refresh(&self.env, &self.bucket).await?;
@@ -162,19 +162,19 @@ impl Claimant {
         if is_overridden { Ok(()) } else { Err(refused(&self.bucket, kind, why)) }
     }
 
-    /// The last sign, if its writer may be alive, and may be that of another cluster.
-    fn stranger(&self, catalog: &Catalog, cluster: &Cluster) -> Option<SignName> {
-        let sign = *catalog.signs.last()?;
-        if is_planted(Bug::ClonesShareBackup) && sign.version.epoch == cluster.record.epoch() {
+    /// The last heartbeat, if its writer may be alive, and may be that of another cluster.
+    fn stranger(&self, catalog: &Catalog, cluster: &Cluster) -> Option<HeartbeatName> {
+        let heartbeat = *catalog.heartbeats.last()?;
+        if is_planted(Bug::ClonesShareBackup) && heartbeat.version.epoch == cluster.record.epoch() {
             return None;
         }
-        let is_ours = Some(sign.writer) == self.follower || cluster.knows(sign.writer);
-        let is_gone = sign.writer == 0 || self.silent == Some(sign);
-        (!is_ours && !is_gone && !self.takes_over).then_some(sign)
+        let is_ours = Some(heartbeat.writer) == self.follower || cluster.knows(heartbeat.writer);
+        let is_gone = heartbeat.writer == 0 || self.silent == Some(heartbeat);
+        (!is_ours && !is_gone && !self.takes_over).then_some(heartbeat)
     }
 
-    /// Waits for a sign after `last`, or notes that none comes.
-    async fn listen(&mut self, last: SignName) -> Result<()> {
+    /// Waits for a heartbeat after `last`, or notes that none comes.
+    async fn listen(&mut self, last: HeartbeatName) -> Result<()> {
         tracing::info!(
             "waiting up to {SILENT_AFTER:?} to see whether the last writer of this backup is alive"
         );
@@ -182,7 +182,7 @@ impl Claimant {
         while self.env.now() < until {
             self.env.sleep(LISTEN_EVERY).await;
             let later = self.bucket.list(&self.env, OWNER, Some(&last.object())).await?;
-            if later.iter().any(|object| SignName::parse(&object.name).is_some()) {
+            if later.iter().any(|object| HeartbeatName::parse(&object.name).is_some()) {
                 return Ok(());
             }
         }
@@ -198,7 +198,7 @@ impl Claimant {
         )
     }
 
-    /// Signs and confirms the entry that the claim continues, and records the epoch.
+    /// Puts a heartbeat for the entry that the claim continues, confirms it, and records the epoch.
     async fn establish(
         &self,
         catalog: &mut Catalog,
@@ -210,7 +210,7 @@ impl Claimant {
         let (record, notes) = self.record(catalog, &cluster, continuation);
         let epoch = record.epoch();
         let continuation = with_unconfirmed_chunk(catalog, &cluster, continuation).await?;
-        let first = SignName {
+        let first = HeartbeatName {
             claim: number,
             number: 0,
             version: Version { epoch, index: continuation.index },
@@ -224,12 +224,12 @@ impl Claimant {
             cluster,
             continuation,
             content: codec::encode(&(&record, &notes)),
-            signed: first,
+            last_heartbeat: first,
             next: first,
             sign_at: env.now() + LOOK_EVERY,
             look_at: env.now(),
         };
-        claim.sign(Timestamp(0)).await?;
+        claim.put_heartbeat(Timestamp(0)).await?;
         claim.look().await?;
 
         let has_new_forks = catalog
@@ -245,7 +245,7 @@ impl Claimant {
                 )
                 .await?;
         }
-        catalog.signs.insert(first);
+        catalog.heartbeats.insert(first);
         catalog.epochs.insert(epoch, record);
         Ok(claim)
     }
@@ -306,7 +306,7 @@ impl Claim {
         Author {
             log: self.cluster.record.log,
             epoch: self.cluster.record.epoch(),
-            claim: self.signed.claim,
+            claim: self.last_heartbeat.claim,
         }
     }
 
@@ -320,7 +320,7 @@ impl Claim {
         Ok(())
     }
 
-    /// Looks for higher claims, and leaves signs of life, while no chunk is confirmed. Safe to
+    /// Looks for higher claims, and leaves heartbeats, while no chunk is confirmed. Safe to
     /// cancel.
     pub async fn keep(&mut self) -> Result<Infallible> {
         loop {
@@ -343,7 +343,8 @@ impl Claim {
     }
 
     async fn look(&mut self) -> Result<()> {
-        let listed = self.bucket.list(&self.env, OWNER, Some(&self.signed.before())).await?;
+        let listed =
+            self.bucket.list(&self.env, OWNER, Some(&self.last_heartbeat.before())).await?;
         self.look_at = self.env.now() + LOOK_EVERY;
         if is_planted(Bug::WriterIgnoresOwner) {
             return Ok(());
@@ -352,7 +353,7 @@ impl Claim {
         let highest = listed.iter().filter_map(|object| claim_of(&object.name)).max();
         let highest = highest
             .ok_or_else(|| ContinuousError::Deleted { url: self.bucket.url().to_owned() })?;
-        if highest > self.signed.claim {
+        if highest > self.last_heartbeat.claim {
             self.sign_if_alive().await?;
             return Err(outbid());
         }
@@ -363,18 +364,19 @@ impl Claim {
     async fn sign_if_alive(&mut self) -> Result<()> {
         let asked = now(&self.env);
         if let Ok(end) = self.cluster.end().await {
-            self.sign(if end == self.next.version.index { asked } else { Timestamp(0) }).await?;
-            self.sign_at = self.env.now() + SIGN_EVERY;
+            self.put_heartbeat(if end == self.next.version.index { asked } else { Timestamp(0) })
+                .await?;
+            self.sign_at = self.env.now() + HEARTBEAT_EVERY;
         }
         Ok(())
     }
 
-    async fn sign(&mut self, complete_at: Timestamp) -> Result<()> {
-        let sign = SignName { complete_at, ..self.next };
+    async fn put_heartbeat(&mut self, complete_at: Timestamp) -> Result<()> {
+        let heartbeat = HeartbeatName { complete_at, ..self.next };
         // A request that fails may have taken effect, and no name is written twice.
         self.next.number += 1;
-        self.bucket.put(&self.env, &sign.object(), self.content.clone()).await?;
-        self.signed = sign;
+        self.bucket.put(&self.env, &heartbeat.object(), self.content.clone()).await?;
+        self.last_heartbeat = heartbeat;
         Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use super::cluster::Cluster;
 use crate::bucket::Bucket;
 use crate::continuous::catalog::Catalog;
-use crate::continuous::names::{EntryHash, SignName};
+use crate::continuous::names::{EntryHash, HeartbeatName};
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;
@@ -118,12 +118,13 @@ fn has_seen(catalog: &Catalog, cluster: &Cluster, version: Version) -> bool {
     let is_reported =
         backup.as_ref().and_then(|backup| backup.status.report.archived) >= Some(version);
 
-    let knows_signer = |sign: &SignName| match sign.writer {
-        0 => cluster.remembers(sign.claim),
+    let knows_writer = |heartbeat: &HeartbeatName| match heartbeat.writer {
+        0 => cluster.remembers(heartbeat.claim),
         writer => cluster.knows(writer),
     };
     // Without a writer that has followed the log, nothing was acknowledged as archived.
-    let is_undisputed = !catalog.was_followed() || catalog.signs.last().is_some_and(knows_signer);
+    let is_undisputed =
+        !catalog.was_followed() || catalog.heartbeats.last().is_some_and(knows_writer);
     is_from_bucket || is_reported || (is_undisputed && ownership.refusal.is_none())
 }
 

@@ -5,16 +5,16 @@
 //! acceptor:
 //!
 //! 1. A writer puts a *claim* with a number above all others, and then lists the backup.
-//! 2. It checks its cluster's [`continuity`] to what it has found, and puts a *sign* that names the
-//!    entry which it continues.
-//! 3. After that sign, and after each chunk, it looks for a higher claim. Only if there is none, it
-//!    confirms what it has put.
+//! 2. It checks its cluster's [`continuity`] to what it has found, and puts a *heartbeat* that
+//!    names the entry which it continues.
+//! 3. After that heartbeat, and after each chunk, it looks for a higher claim. Only if there is
+//!    none, it confirms what it has put.
 //!
 //! A later claimant therefore finds all that was confirmed, and readers follow the highest claim
-//! that has a sign or a chunk. No clock takes part. Writers of one cluster outbid each other in the
-//! same way, and lose nothing by it.
+//! that has a heartbeat or a chunk. No clock takes part. Writers of one cluster outbid each other
+//! in the same way, and lose nothing by it.
 //!
-//! A claim is also a question. An owner whose log has a quorum answers it with a sign, and a
+//! A claim is also a question. An owner whose log has a quorum answers it with a heartbeat, and a
 //! claimant of another cluster then gives up. So a test copy cannot take the backup of a live
 //! cluster, and a successor needs no flag after a disaster.
 

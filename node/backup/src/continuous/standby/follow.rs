@@ -105,7 +105,7 @@ impl Follower<'_> {
         let StandbyLog { env, bucket, node, state, .. } = self.log;
         let extent = |watch: &Watch| (watch.catalog().chunks.len(), watch.catalog().bases.clone());
         let extent_before = extent(&self.watch);
-        let sign_before = self.watch.complete_at();
+        let heartbeat_before = self.watch.complete_at();
 
         // A poll that fails may have changed the catalog, too.
         let search = self.search.take();
@@ -120,13 +120,16 @@ impl Follower<'_> {
         let idle_pause = if Some(now) < self.busy_until { Duration::ZERO } else { IDLE_PAUSE };
         self.poll_at = now + self.log.pace().max(idle_pause);
 
-        // The writer's clock may be ahead, so the time since its last sign was seen counts, too.
-        let sign = self.watch.complete_at();
-        if has_news || sign != sign_before {
+        // The writer's clock may be ahead, so the time since its last heartbeat was seen counts,
+        // too.
+        let heartbeat = self.watch.complete_at();
+        if has_news || heartbeat != heartbeat_before {
             self.heard_at = now;
         }
-        let silence =
-            sign.map(|sign| self.now().since(sign)).unwrap_or_default().max(now - self.heard_at);
+        let silence = heartbeat
+            .map(|heartbeat| self.now().since(heartbeat))
+            .unwrap_or_default()
+            .max(now - self.heard_at);
         state.update_silently(|state| state.silence = silence);
         Ok(())
     }

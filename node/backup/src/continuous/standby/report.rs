@@ -11,7 +11,7 @@ use beam_wire::{Timestamp, Version};
 use std::fmt::Display;
 use std::time::Duration;
 
-/// An idle writer leaves a sign of life each minute, so this is three missed signs.
+/// An idle writer leaves a heartbeat each minute, so this is three missed heartbeats.
 const SILENCE_MAX: Duration = Duration::from_secs(180);
 /// A look into the bucket that takes longer is reported, although its requests have not failed yet.
 const LOOK_MAX: Duration = Duration::from_secs(60);
@@ -135,7 +135,7 @@ impl StandbyLog {
         })
     }
 
-    /// How late a standby with a slow pace sees a sign of life. Only every third or fourth poll
+    /// How late a standby with a slow pace sees a heartbeat. Only every third or fourth poll
     /// looks for those.
     fn time_to_notice(&self) -> Duration {
         self.pace() * 4

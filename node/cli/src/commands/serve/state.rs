@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 /// with the data that it describes.
 const FILE: &str = "serve.json";
 
-/// See the top of this file.
+/// What earlier starts of `beam serve` have done to the database.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct State {
     #[serde(skip)]

@@ -1,8 +1,8 @@
 //! Bound variables in the group of a SERVICE, which the endpoint gets as text.
 //!
-//! A term is written into that text wherever SPARQL allows a term in all places of its variable.
-//! Otherwise it is sent as a binding, like the terms of preceding patterns. If that would give the
-//! group another meaning, the request is refused.
+//! A term is written into that text wherever SPARQL allows a term in all occurrences of its
+//! variable. Otherwise it is sent as a binding, like the terms of preceding patterns. If that would
+//! give the group another meaning, the request is refused.
 
 use super::Bound;
 use super::substitute::{Row, Substitution};
@@ -14,11 +14,11 @@ use oxrdf::{NamedNode, Term, Variable};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The work of noting one place of a variable, in nanoseconds.
-const PLACE_STEPS: usize = 100;
+const OCCURRENCE_STEPS: usize = 100;
 
-/// The places that bound variables have in a group.
+/// The occurrences that bound variables have in a group.
 #[derive(Default)]
-struct Places<'p> {
+struct Occurrences<'p> {
     /// How often each variable occurs.
     counts: BTreeMap<&'p Variable, usize>,
     /// The variables that are somewhere a predicate, a graph or an endpoint.
@@ -38,25 +38,25 @@ impl Substitution<'_> {
         clause: &mut Service,
         row: &mut Row,
     ) -> Result<()> {
-        let places = self.places(Child::Pattern(group))?;
-        if places.counts.is_empty() {
+        let occurrences = self.occurrences(Child::Pattern(group))?;
+        if occurrences.counts.is_empty() {
             return Ok(());
         }
         let returned = in_scope(group, self.meter)?;
         let noticed = noticed(group, self.meter)?;
 
         let mut written = Vec::new();
-        for (variable, count) in &places.counts {
+        for (variable, count) in &occurrences.counts {
             let (variable, bound) =
                 self.bound.get_key_value(*variable).expect("only bound variables have places");
             let term = remote_term(bound.term.clone());
-            let is_misplaced = places.names.contains(variable) && !term.is_named_node();
-            if !is_misplaced && !places.fixed.contains(variable) {
+            let is_misplaced = occurrences.names.contains(variable) && !term.is_named_node();
+            if !is_misplaced && !occurrences.fixed.contains(variable) {
                 self.pay_for_copies(bound, count + 1)?;
                 written.push((variable, term));
             } else if returned.contains(variable)
                 && !noticed.contains(variable)
-                && !places.hidden.contains(variable)
+                && !occurrences.hidden.contains(variable)
             {
                 row.push(variable.clone(), self.copy(bound)?);
             } else {
@@ -68,7 +68,7 @@ impl Substitution<'_> {
                 )));
             }
         }
-        self.meter.spend(clause.group.len() * (1 + written.len() / PLACE_STEPS))?;
+        self.meter.spend(clause.group.len() * (1 + written.len() / OCCURRENCE_STEPS))?;
         *clause = clause.with_terms(&written);
 
         // Only the variables of the group matter here, so any IRI will do for the terms.
@@ -79,57 +79,59 @@ impl Substitution<'_> {
         Substitution::of(stand_ins.collect(), self.meter).pattern(group)
     }
 
-    fn places<'p>(
+    fn occurrences<'p>(
         &self,
         node: Child<&'p Pattern, &'p Expression, &'p Variable>,
-    ) -> Result<Places<'p>> {
-        let mut places = Places::default();
+    ) -> Result<Occurrences<'p>> {
+        let mut occurrences = Occurrences::default();
         let mut children = Vec::new();
         match node {
             Child::Variable(variable) if self.bound.contains_key(variable) => {
-                places.counts.insert(variable, 1);
+                occurrences.counts.insert(variable, 1);
             }
             Child::Variable(_) => {}
             Child::Expression(expression) => expression.children(&mut |child| children.push(child)),
             Child::Pattern(Pattern::Sequence(elements)) => {
-                return self.places_in_sequence(elements);
+                return self.occurrences_in_sequence(elements);
             }
             Child::Pattern(pattern) => pattern.children(&mut |child| children.push(child)),
         }
-        self.meter.spend(PLACE_STEPS * children.len())?;
+        self.meter.spend(OCCURRENCE_STEPS * children.len())?;
         for child in children {
-            places.add(self.places(child)?);
+            occurrences.add(self.occurrences(child)?);
         }
         if let Child::Pattern(pattern) = node {
-            places.note(pattern);
+            occurrences.note(pattern);
         }
-        Ok(places)
+        Ok(occurrences)
     }
 
-    fn places_in_sequence<'p>(&self, elements: &'p [Element]) -> Result<Places<'p>> {
-        let mut places = Places::default();
+    fn occurrences_in_sequence<'p>(&self, elements: &'p [Element]) -> Result<Occurrences<'p>> {
+        let mut occurrences = Occurrences::default();
         for element in elements {
             let mut children = Vec::new();
             element.children(&mut |child| children.push(child));
             for child in children {
-                let own = self.places(child)?;
+                let own = self.occurrences(child)?;
                 if let Element::Minus(_) = element {
-                    places.fixed.extend(
-                        own.counts.keys().filter(|variable| places.counts.contains_key(*variable)),
+                    occurrences.fixed.extend(
+                        own.counts
+                            .keys()
+                            .filter(|variable| occurrences.counts.contains_key(*variable)),
                     );
                 }
-                places.add(own);
+                occurrences.add(own);
             }
             if let Element::Bind(variable, _) = element {
-                places.fixed.insert(variable);
+                occurrences.fixed.insert(variable);
             }
         }
-        Ok(places)
+        Ok(occurrences)
     }
 }
 
-impl<'p> Places<'p> {
-    fn add(&mut self, mut other: Places<'p>) {
+impl<'p> Occurrences<'p> {
+    fn add(&mut self, mut other: Occurrences<'p>) {
         other
             .counts
             .into_iter()
@@ -141,7 +143,7 @@ impl<'p> Places<'p> {
         self.hidden.extend(other.hidden);
     }
 
-    /// Notes the places that a pattern has itself. Those below it have been added.
+    /// Notes the occurrences that a pattern has itself. Those below it have been added.
     fn note(&mut self, pattern: &'p Pattern) {
         let variable_of = |name: &'p Name| {
             if let Name::Variable(variable) = name { Some(variable) } else { None }

@@ -12,7 +12,7 @@ use crate::http::encoding::{Coding, Encoder};
 use crate::http::problem::Problem;
 use crate::pipeline::audit::Record;
 use crate::pipeline::exchange::Exchange;
-use crate::share::Permit;
+use crate::quota::Permit;
 use beam_client::{ChangeEvent, ChangePart, ChangeStream, ClientError, Place};
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::Code;

@@ -12,7 +12,7 @@ use crate::http::negotiate::{Offers, best, qualities};
 use crate::http::problem::Problem;
 use crate::pipeline::creation;
 use crate::pipeline::exchange::Exchange;
-use crate::share::{Permit, Work};
+use crate::quota::{Permit, Work};
 use beam_client::{After, ChangeStream, ClientError, FeedOptions, GraphSet, When};
 use beam_client::{DEFAULT_GRAPH, SETTINGS_GRAPH, UNION_GRAPH};
 use beam_rdf::convert::check_iri;

@@ -6,7 +6,7 @@ use crate::http::problem::{Malformed, Problem};
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
 use crate::protocols::{sparql, tags};
-use crate::share::Permit;
+use crate::quota::Permit;
 use beam_client::{DEFAULT_GRAPH, Statement};
 use beam_engine::Request;
 use beam_wire::message::request::TemplateGraphs;

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The time limit of a question to another node.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// The longest pause between two attempts.
@@ -66,7 +66,7 @@ pub(super) async fn follow_readiness(
             turn.has_settled = ready_since.is_some_and(|since| now - since >= settle);
             turn.unready_since = (!is_ready).then(|| turn.unready_since.unwrap_or(now));
         });
-        env.sleep(LOOK_EVERY).await;
+        env.sleep(POLL_EVERY).await;
     }
 }
 
@@ -90,7 +90,7 @@ impl Leaver<'_> {
             }
             self.env
                 .sleep(
-                    LOOK_EVERY + Duration::from_millis(self.env.random_below(PAUSE_MAX_MS) as u64),
+                    POLL_EVERY + Duration::from_millis(self.env.random_below(PAUSE_MAX_MS) as u64),
                 )
                 .await;
         }
@@ -194,7 +194,7 @@ impl Leaver<'_> {
             if Some(applied) >= newest || self.env.now() >= deadline {
                 return Some(applied);
             }
-            self.env.sleep(redundancy::LOOK_EVERY).await;
+            self.env.sleep(redundancy::POLL_EVERY).await;
         }
     }
 

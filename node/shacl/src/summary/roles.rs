@@ -1,5 +1,5 @@
-//! The places of a shapes graph, such as a path or a query, and the terms of SHACL that count in
-//! each.
+//! The roles of the nodes of a shapes graph, such as a path or a query, and the terms of SHACL that
+//! count in each.
 
 use crate::graph::ShapesGraph;
 use crate::model::Shapes;
@@ -17,8 +17,8 @@ pub const CONSTRAINTS: &str = "class datatype nodeKind minCount maxCount minIncl
                                closed hasValue in sparql";
 
 const IN_SHAPE: &str = "in a shape";
-/// The terms that validation follows or that are meant for people, the places where they count, and
-/// those places in words.
+/// The terms that validation follows or that are meant for people, the roles in which they count,
+/// and those roles in words.
 const TERMS: [(&str, &[NodeRole], &str); 13] = [
     (CONSTRAINTS, &[NodeRole::Shape, NodeRole::Parameter], IN_SHAPE),
     (
@@ -77,7 +77,7 @@ const TERMS: [(&str, &[NodeRole], &str); 13] = [
     ("shapesGraph declare labelTemplate name description order group defaultValue", &[], ""),
 ];
 
-/// What a node is to the parser. A node that nothing gives another place may be a shape.
+/// What a node is to the parser. A node that nothing gives another role may be a shape.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum NodeRole {
     Shape,
@@ -96,8 +96,8 @@ pub enum NodeRole {
     Inert,
 }
 
-/// The places of the nodes of one graph.
-pub struct Places<'g> {
+/// The roles of the nodes of one graph.
+pub struct NodeRoles<'g> {
     graph: &'g ShapesGraph,
     by_node: BTreeMap<&'g Term, Vec<NodeRole>>,
     /// The nodes that another node refers to as shapes.
@@ -116,8 +116,8 @@ pub fn is_of_shapes(name: &str) -> bool {
         .any(|(names, _, words)| *words == IN_SHAPE && names.split(' ').any(|own| own == name))
 }
 
-impl<'g> Places<'g> {
-    pub fn of(graph: &'g ShapesGraph, shapes: &'g Shapes) -> Places<'g> {
+impl<'g> NodeRoles<'g> {
+    pub fn of(graph: &'g ShapesGraph, shapes: &'g Shapes) -> NodeRoles<'g> {
         let values_of =
             |name: &'static str| graph.0.keys().flat_map(move |node| graph.all(node, name));
         let lists = ["and", "or", "xone"]
@@ -126,32 +126,32 @@ impl<'g> Places<'g> {
             .filter_map(|list| graph.list(list));
         let single =
             ["property", "node", "not", "qualifiedValueShape"].into_iter().flat_map(values_of);
-        let mut places = Places {
+        let mut node_roles = NodeRoles {
             graph,
             by_node: BTreeMap::new(),
             nested: single.chain(lists.flatten()).collect(),
         };
 
-        places.add(NodeRole::Shape, places.nested.clone());
-        places.add(NodeRole::Shape, shapes.all.iter().map(|shape| &shape.node));
-        places.add(
+        node_roles.add(NodeRole::Shape, node_roles.nested.clone());
+        node_roles.add(NodeRole::Shape, shapes.all.iter().map(|shape| &shape.node));
+        node_roles.add(
             NodeRole::Path,
-            places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path),
+            node_roles.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path),
         );
-        places.add(NodeRole::Query, values_of("sparql"));
-        places.add(
+        node_roles.add(NodeRole::Query, values_of("sparql"));
+        node_roles.add(
             NodeRole::Validator,
             ["validator", "nodeValidator", "propertyValidator"].into_iter().flat_map(values_of),
         );
-        places.add(NodeRole::Parameter, values_of("parameter"));
-        places.add(NodeRole::Declaration, values_of("declare"));
-        places.add(
+        node_roles.add(NodeRole::Parameter, values_of("parameter"));
+        node_roles.add(NodeRole::Declaration, values_of("declare"));
+        node_roles.add(
             NodeRole::Annotation,
             graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()),
         );
 
         let is_core = |node: &&Term| matches!(node, Term::Iri(iri) if iri.starts_with(SH));
-        places.add(
+        node_roles.add(
             NodeRole::Component,
             parse::components(graph).into_iter().chain(graph.0.keys().filter(is_core)),
         );
@@ -161,22 +161,23 @@ impl<'g> Places<'g> {
         let expressions = values_of("targetNode").filter(|node| parse::is_expression(graph, node));
         let (selecting, others): (Vec<_>, Vec<_>) =
             expressions.partition(|node| graph.has_query(node));
-        places.add(NodeRole::Target, values_of("target").chain(types_of_targets).chain(selecting));
+        node_roles
+            .add(NodeRole::Target, values_of("target").chain(types_of_targets).chain(selecting));
 
         let functions =
             graph.0.keys().filter(|node| graph.is_a(node, &[&format!("{SH}SPARQLFunction")]));
-        places.add(
+        node_roles.add(
             NodeRole::Inert,
-            places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true),
+            node_roles.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true),
         );
-        places
+        node_roles
     }
 
-    fn add(&mut self, place: NodeRole, nodes: impl IntoIterator<Item = &'g Term>) {
+    fn add(&mut self, role: NodeRole, nodes: impl IntoIterator<Item = &'g Term>) {
         for node in nodes {
-            let places = self.by_node.entry(node).or_default();
-            if !places.contains(&place) {
-                places.push(place);
+            let node_roles = self.by_node.entry(node).or_default();
+            if !node_roles.contains(&role) {
+                node_roles.push(role);
             }
         }
     }
@@ -204,16 +205,18 @@ impl<'g> Places<'g> {
         reached
     }
 
-    pub fn has(&self, node: &Term, place: NodeRole) -> bool {
-        self.by_node.get(node).map_or(place == NodeRole::Shape, |places| places.contains(&place))
+    pub fn has(&self, node: &Term, role: NodeRole) -> bool {
+        self.by_node
+            .get(node)
+            .map_or(role == NodeRole::Shape, |node_roles| node_roles.contains(&role))
     }
 
-    /// Why a known term has no effect in a node. None if that is a place for it.
+    /// Why a known term has no effect in a node. None if that is a role for it.
     pub fn why_misplaced(&self, node: &Term, name: &str) -> Option<String> {
-        let (_, places, words) =
+        let (_, node_roles, words) =
             TERMS.iter().find(|(names, ..)| names.split(' ').any(|own| own == name))?;
-        let is_placed = places.is_empty() || places.iter().any(|place| self.has(node, *place));
-        (!is_placed && !self.has(node, NodeRole::Inert)).then(|| format!("it counts only {words}"))
+        let has_role = node_roles.is_empty() || node_roles.iter().any(|role| self.has(node, *role));
+        (!has_role && !self.has(node, NodeRole::Inert)).then(|| format!("it counts only {words}"))
     }
 }
 

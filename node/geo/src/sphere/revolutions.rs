@@ -1,5 +1,5 @@
-//! Longitudes that differ by whole turns are different in the plane, and the same meridian on the
-//! sphere.
+//! Longitudes that differ by whole revolutions are different in the plane, and the same meridian on
+//! the sphere.
 
 use super::parts::{Part, each_part};
 use crate::relate::intersect_as_written;
@@ -7,18 +7,18 @@ use crate::{Budget, Error, Geometry, Result};
 use geo_types::{Coord, Geometry as Shape, LineString, Point, Polygon, Rect};
 use std::borrow::Cow;
 
-/// The turns around the axis that a geometry may span, if it is measured. The work for a distance
-/// or a length grows with them.
-const TURNS_MAX: u32 = 4;
+/// The revolutions around the axis that a geometry may span, if it is measured. The work for a
+/// distance or a length grows with them.
+const REVOLUTIONS_MAX: u32 = 4;
 
 /// The steps for copying one point.
 const COPY_STEPS: usize = 10;
 
 impl Geometry {
-    /// Whether the longitudes span few enough turns for measures.
+    /// Whether the longitudes span few enough revolutions for measures.
     #[inline]
     pub(crate) fn has_few_turns(&self) -> bool {
-        self.extent().is_none_or(|extent| extent.width() <= f64::from(360 * TURNS_MAX))
+        self.extent().is_none_or(|extent| extent.width() <= f64::from(360 * REVOLUTIONS_MAX))
     }
 
     /// Whether the geometry is a place on the earth that is written with a longitude beyond 180°.
@@ -37,15 +37,15 @@ impl Geometry {
             return Ok(known);
         }
         let mut pieces = Vec::new();
-        for east in meeting_turns(Rect::new([-180.0, -90.0], [180.0, 90.0]), extent) {
-            let turn = Rect::new([east - 180.0, -90.0], [east + 180.0, 90.0]);
-            pieces.push(moved(&self.clipped(turn, budget)?, -east, budget)?.shape().clone());
+        for east in meeting_revolutions(Rect::new([-180.0, -90.0], [180.0, 90.0]), extent) {
+            let revolution = Rect::new([east - 180.0, -90.0], [east + 180.0, 90.0]);
+            pieces.push(moved(&self.clipped(revolution, budget)?, -east, budget)?.shape().clone());
         }
         let whole = self.with_shape(Shape::GeometryCollection(pieces.into()));
         Ok(self.degrees.get_or_init(|| Box::new(whole)))
     }
 
-    /// The same places in at most one turn, so that what overlaps on the earth does so in the
+    /// The same places in at most one revolution, so that what overlaps on the earth does so in the
     /// plane.
     pub(crate) fn without_overlapping_turns(&self, budget: &dyn Budget) -> Result<&Geometry> {
         match self.extent() {
@@ -54,7 +54,8 @@ impl Geometry {
         }
     }
 
-    /// The stretches of a meridian along which valid polygons meet themselves after a whole turn.
+    /// The stretches of a meridian along which valid polygons meet themselves after a whole
+    /// revolution.
     pub(crate) fn seam(&self) -> Vec<[Coord; 2]> {
         let Some(extent) = self.extent().filter(|extent| extent.width() == 360.0) else {
             return Vec::new();
@@ -81,26 +82,26 @@ impl Geometry {
         seam
     }
 
-    /// Refuses a geometry whose longitudes span too many turns.
+    /// Refuses a geometry whose longitudes span too many revolutions.
     #[inline]
     pub(crate) fn check_turns(&self) -> Result<()> {
-        if self.has_few_turns() { Ok(()) } else { Err(too_many_turns()) }
+        if self.has_few_turns() { Ok(()) } else { Err(too_many_revolutions()) }
     }
 }
 
 #[cold]
-fn too_many_turns() -> Error {
+fn too_many_revolutions() -> Error {
     Error::TooLarge(format!(
         "the longitudes of a geometry span more than {} degrees, the limit for measuring it on \
          the earth; write them from -180 to 180",
-        360 * TURNS_MAX
+        360 * REVOLUTIONS_MAX
     ))
 }
 
 /// Two geometries of one system, so that they meet in the plane where they meet on the earth.
 /// Returns none if they do so as they are written.
 #[inline]
-pub fn in_one_turn<'g>(
+pub fn in_one_revolution<'g>(
     [a, b]: [&'g Geometry; 2],
     budget: &dyn Budget,
 ) -> Result<Option<Box<[Cow<'g, Geometry>; 2]>>> {
@@ -111,15 +112,15 @@ pub fn in_one_turn<'g>(
         return Ok(None);
     }
     let Some((ours, theirs)) = a.extent().zip(b.extent()) else { return Ok(None) };
-    Ok(Some(Box::new(match Vec::from_iter(meeting_turns(ours, theirs))[..] {
+    Ok(Some(Box::new(match Vec::from_iter(meeting_revolutions(ours, theirs))[..] {
         [] | [0.0] => return Ok(None),
         [east] => brought_together([a, b], east, budget)?,
         _ => [a.within_one_turn(budget)?, b.within_one_turn(budget)?].map(Cow::Borrowed),
     })))
 }
 
-/// Whether two geometries intersect as they are written, or after one is moved by whole turns. Both
-/// have few turns.
+/// Whether two geometries intersect as they are written, or after one is moved by whole
+/// revolutions. Both have few revolutions.
 pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
     if intersect_as_written(a, b, budget)? {
         return Ok(true);
@@ -131,7 +132,7 @@ pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool
         return Ok(false);
     }
 
-    for east in meeting_turns(ours, theirs).filter(|east| *east != 0.0) {
+    for east in meeting_revolutions(ours, theirs).filter(|east| *east != 0.0) {
         let [a, b] = brought_together([a, b], east, budget)?;
         if intersect_as_written(&a, &b, budget)? {
             return Ok(true);
@@ -140,10 +141,11 @@ pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool
     Ok(false)
 }
 
-/// The whole turns to the east, in degrees, after which the first box meets the second.
-fn meeting_turns(a: Rect, b: Rect) -> impl Iterator<Item = f64> {
+/// The whole revolutions to the east, in degrees, after which the first box meets the second.
+fn meeting_revolutions(a: Rect, b: Rect) -> impl Iterator<Item = f64> {
     let first = libm::ceil((b.min().x - a.max().x) / 360.0);
-    let all = (0..=2 * TURNS_MAX).map(move |turn| 360.0 * (first + f64::from(turn)));
+    let all =
+        (0..=2 * REVOLUTIONS_MAX).map(move |revolution| 360.0 * (first + f64::from(revolution)));
     all.filter(move |east| boxes_meet(a, *east, b))
 }
 

@@ -1,4 +1,4 @@
-//! Work of which a gateway does only so much at once, and the shares of it that one database and
+//! Work of which a gateway does only so much at once, and the quotas of it that one database and
 //! one token get.
 
 use crate::access::Account;
@@ -12,8 +12,8 @@ pub enum Work {
     Upload,
     /// The read of a whole graph. An api node runs 16 for all gateways together.
     Download,
-    /// The same for a graph with few facts, once the other places are taken. Its terms may still be
-    /// long.
+    /// The download of a graph with few facts, once the other slots are taken. Its terms may still
+    /// be long.
     SmallDownload,
     /// A query or an update above 1 MiB. It holds its text several times, and an api node takes no
     /// more of the longest from one gateway.
@@ -72,34 +72,34 @@ impl Work {
     }
 }
 
-/// The places for each kind of work, of a gateway, a database, a token or an address.
-pub struct Shares {
-    places: [usize; Work::ALL.len()],
+/// The slots for each kind of work, of a gateway, a database, a token or an address.
+pub struct Quotas {
+    slots: [usize; Work::ALL.len()],
     free: [Arc<Semaphore>; Work::ALL.len()],
 }
 
-impl Shares {
-    pub fn new(places: impl Fn(Work) -> usize) -> Shares {
-        let places = Work::ALL.map(places);
-        Shares { places, free: places.map(|count| Arc::new(Semaphore::new(count))) }
+impl Quotas {
+    pub fn new(slots: impl Fn(Work) -> usize) -> Quotas {
+        let slots = Work::ALL.map(slots);
+        Quotas { slots, free: slots.map(|count| Arc::new(Semaphore::new(count))) }
     }
 
-    /// The part of a gateway's places that one database gets. A fifth is left to the others.
-    pub fn for_database(&self) -> Shares {
-        Shares::new(|work| (self.places(work) * 4 / 5).max(1))
+    /// The part of a gateway's slots that one database gets. A fifth is left to the others.
+    pub fn for_database(&self) -> Quotas {
+        Quotas::new(|work| (self.slots(work) * 4 / 5).max(1))
     }
 
-    /// The part of a database's places that one token gets.
-    pub fn for_token(&self) -> Shares {
-        Shares::new(|work| (self.places(work) * 2 / 3).clamp(1, work.for_each_token()))
+    /// The part of a database's slots that one token gets.
+    pub fn for_token(&self) -> Quotas {
+        Quotas::new(|work| (self.slots(work) * 2 / 3).clamp(1, work.for_each_token()))
     }
 
-    /// How many places there are.
-    pub fn places(&self, work: Work) -> usize {
-        self.places[work as usize]
+    /// How many slots there are.
+    pub fn slots(&self, work: Work) -> usize {
+        self.slots[work as usize]
     }
 
-    /// Waits for a place.
+    /// Waits for a slot.
     pub async fn enter(&self, work: Work) -> OwnedSemaphorePermit {
         self.free[work as usize].clone().acquire_owned().await.expect("it is never closed")
     }
@@ -107,7 +107,7 @@ impl Shares {
 
 /// Counts work against its caller, its database and its gateway while this exists.
 pub struct Permit {
-    pub _places: Vec<OwnedSemaphorePermit>,
-    /// Shares last only as long as their accounts.
+    pub _slots: Vec<OwnedSemaphorePermit>,
+    /// Quotas last only as long as their accounts.
     pub _accounts: [Arc<Account>; 2],
 }

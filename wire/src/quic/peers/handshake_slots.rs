@@ -1,6 +1,6 @@
-//! The places for incoming handshakes, shared fairly among the addresses that they come from.
+//! The slots for incoming handshakes, shared fairly among the addresses that they come from.
 //!
-//! Whoever completes none holds its places until they time out. So an address gets no more of them
+//! Whoever completes none holds its slots until they time out. So an address gets no more of them
 //! than are still free: one that takes all it can leaves half, two leave a third, and so on. The
 //! source address of a first packet may be forged; few are trusted before they are validated with a
 //! QUIC Retry, which costs a round trip, and us no memory.
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The number of concurrent incoming handshakes. Each takes about a millisecond of one core; more
 /// would only delay all of them.
-const PLACES: usize = 64;
+const SLOTS: usize = 64;
 
 /// How many of them may be taken from addresses that were not validated.
 const UNVALIDATED_MAX: usize = 16;
@@ -19,9 +19,9 @@ const UNVALIDATED_MAX: usize = 16;
 /// The same for one address.
 const UNVALIDATED_EACH: usize = 4;
 
-/// The places of one endpoint.
+/// The slots of one endpoint.
 #[derive(Default)]
-pub(super) struct Places {
+pub(super) struct HandshakeSlots {
     taken: Mutex<Taken>,
 }
 
@@ -35,7 +35,7 @@ struct Taken {
 
 /// What to do with a first packet.
 pub(super) enum Admission {
-    /// Begin the handshake. Its place is free again when this is dropped.
+    /// Begin the handshake. Its slot is free again when this is dropped.
     Accept(HandshakeSlot),
     /// Ask for another packet, with proof of the address.
     Validate,
@@ -43,19 +43,19 @@ pub(super) enum Admission {
     Refuse,
 }
 
-/// A taken place.
+/// A taken slot.
 pub(super) struct HandshakeSlot {
-    places: Arc<Places>,
+    slots: Arc<HandshakeSlots>,
     address: IpAddr,
     is_validated: bool,
 }
 
-impl Places {
+impl HandshakeSlots {
     pub fn admit(self: &Arc<Self>, from: IpAddr, is_validated: bool) -> Admission {
         let address = network_of(from);
         let mut taken = self.taken();
         let own = taken.each.get(&address).copied().unwrap_or(0);
-        let is_fair = own < PLACES - taken.all;
+        let is_fair = own < SLOTS - taken.all;
         let is_trusted =
             is_validated || (taken.unvalidated < UNVALIDATED_MAX && own < UNVALIDATED_EACH);
         match (is_trusted, is_fair) {
@@ -67,7 +67,7 @@ impl Places {
         taken.all += 1;
         taken.unvalidated += usize::from(!is_validated);
         *taken.each.entry(address).or_default() += 1;
-        Admission::Accept(HandshakeSlot { places: self.clone(), address, is_validated })
+        Admission::Accept(HandshakeSlot { slots: self.clone(), address, is_validated })
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
@@ -77,7 +77,7 @@ impl Places {
 
 impl Drop for HandshakeSlot {
     fn drop(&mut self) {
-        let mut taken = self.places.taken();
+        let mut taken = self.slots.taken();
         taken.all -= 1;
         taken.unvalidated -= usize::from(!self.is_validated);
         if let Some(own) = taken.each.get_mut(&self.address) {
@@ -101,9 +101,9 @@ fn network_of(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    fn take(places: &Arc<Places>, from: &str, is_validated: bool) -> Option<HandshakeSlot> {
-        match places.admit(from.parse().unwrap(), is_validated) {
-            Admission::Accept(place) => Some(place),
+    fn take(slots: &Arc<HandshakeSlots>, from: &str, is_validated: bool) -> Option<HandshakeSlot> {
+        match slots.admit(from.parse().unwrap(), is_validated) {
+            Admission::Accept(slot) => Some(slot),
             Admission::Validate => None,
             Admission::Refuse => {
                 assert!(is_validated);
@@ -112,35 +112,35 @@ mod tests {
         }
     }
 
-    /// As many places as an address can get.
-    fn take_all(places: &Arc<Places>, from: &str, is_validated: bool) -> Vec<HandshakeSlot> {
-        std::iter::from_fn(|| take(places, from, is_validated)).collect()
+    /// As many slots as an address can get.
+    fn take_all(slots: &Arc<HandshakeSlots>, from: &str, is_validated: bool) -> Vec<HandshakeSlot> {
+        std::iter::from_fn(|| take(slots, from, is_validated)).collect()
     }
 
     #[test]
-    fn greedy_addresses_leave_places_for_others() {
-        let places = Arc::new(Places::default());
-        let first = take_all(&places, "192.0.2.1", true);
-        assert_eq!(first.len(), PLACES / 2);
-        let second = take_all(&places, "2001:db8::1", true);
-        assert_eq!(second.len(), PLACES / 4);
+    fn greedy_addresses_leave_slots_for_others() {
+        let slots = Arc::new(HandshakeSlots::default());
+        let first = take_all(&slots, "192.0.2.1", true);
+        assert_eq!(first.len(), SLOTS / 2);
+        let second = take_all(&slots, "2001:db8::1", true);
+        assert_eq!(second.len(), SLOTS / 4);
         // Another address of the same network has no share of its own.
-        assert!(take(&places, "2001:db8::2", true).is_none());
+        assert!(take(&slots, "2001:db8::2", true).is_none());
         let honest: Vec<HandshakeSlot> =
-            (3..13).filter_map(|i| take(&places, &format!("192.0.2.{i}"), true)).collect();
+            (3..13).filter_map(|i| take(&slots, &format!("192.0.2.{i}"), true)).collect();
         assert_eq!(honest.len(), 10);
         drop((first, second, honest));
-        assert_eq!(take_all(&places, "192.0.2.1", true).len(), PLACES / 2);
+        assert_eq!(take_all(&slots, "192.0.2.1", true).len(), SLOTS / 2);
     }
 
     #[test]
-    fn forged_addresses_take_few_places() {
-        let places = Arc::new(Places::default());
-        assert_eq!(take_all(&places, "192.0.2.1", false).len(), UNVALIDATED_EACH);
+    fn forged_addresses_take_few_slots() {
+        let slots = Arc::new(HandshakeSlots::default());
+        assert_eq!(take_all(&slots, "192.0.2.1", false).len(), UNVALIDATED_EACH);
         let forged: Vec<HandshakeSlot> =
-            (0..255).filter_map(|i| take(&places, &format!("198.51.100.{i}"), false)).collect();
+            (0..255).filter_map(|i| take(&slots, &format!("198.51.100.{i}"), false)).collect();
         assert_eq!(forged.len(), UNVALIDATED_MAX);
-        assert!(take(&places, "203.0.113.1", false).is_none());
-        assert!(take(&places, "203.0.113.1", true).is_some());
+        assert!(take(&slots, "203.0.113.1", false).is_none());
+        assert!(take(&slots, "203.0.113.1", true).is_some());
     }
 }
