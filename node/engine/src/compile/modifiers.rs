@@ -41,10 +41,16 @@ impl Compiler<'_> {
     }
 
     pub(super) fn distinct(&mut self, pattern: &Pattern) -> Result<Block> {
+        let may_precede = |keys, variables| {
+            if is_planted(Bug::DistinctBeforeAnySort) {
+                return true;
+            }
+            are_selected(keys, variables)
+        };
         if self.optimizes(Optimization::DistinctBeforeSort)
             && let Pattern::Project(inner, variables) = pattern
             && let Pattern::OrderBy(inner, keys) = &**inner
-            && (are_selected(keys, variables) || is_planted(Bug::DistinctBeforeAnySort))
+            && may_precede(keys, variables)
         {
             let block = if self.survey(pattern).is_some() {
                 self.pattern(&Pattern::Distinct(

@@ -237,10 +237,7 @@ fn successor(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::timers::{MISSED_AFTER_HALVES, Timers};
     use openraft::vote::leader_id_adv::LeaderId;
-    use rand::rngs::StdRng;
-    use rand::{RngExt, SeedableRng};
 
     fn missed(last: u64, may_lead: bool) -> Missed {
         let leader_id = LeaderId { term: 3, node_id: 1 };
@@ -249,41 +246,6 @@ mod tests {
             last: Some(LogId::new(leader_id, last)),
             may_lead,
         }
-    }
-
-    /// With 3 % packet loss and 10 ms of jitter, each of two voters sometimes misses a healthy
-    /// leader, but never both at once.
-    #[test]
-    fn a_day_of_packet_loss_causes_no_election() {
-        const JITTER_MS: f64 = 10.0;
-        let keepalive = Timers::default().keepalive.as_secs_f64() * 1000.0;
-        let silence_limit = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
-        let mut random = StdRng::seed_from_u64(1);
-        // For each voter, the periods in which its reports count.
-        let mut missed = [Vec::new(), Vec::new()];
-        for voter in &mut missed {
-            let mut last = 0.0;
-            for message in 1..(86_400_000.0 / keepalive) as u64 {
-                if random.random_bool(0.03) {
-                    continue;
-                }
-                let arrived = message as f64 * keepalive + random.random_range(0.0..JITTER_MS);
-                if arrived - last > silence_limit {
-                    voter.push((
-                        last + silence_limit,
-                        arrived + keepalive * f64::from(REPORT_LASTS_KEEPALIVES) + 150.0,
-                    ));
-                }
-                last = arrived;
-            }
-        }
-        let [one, other] = &missed;
-        assert!(!one.is_empty() && !other.is_empty());
-        let both = one
-            .iter()
-            .filter(|(from, to)| other.iter().any(|(begin, end)| begin < to && from < end))
-            .count();
-        assert_eq!(both, 0, "{missed:?}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! Rust, Python and JavaScript are read alike. A search is suspect if it is made in something that
 //! is named like a message, or if it looks for prose or for a phrase of the previous release.
 
-use super::{assert_none, files, root, sources};
+use crate::{assert_none, files, root, sources};
 use std::fs;
 
 const PREVIOUS_RELEASE: &str = "wire/model/src/previous_release.rs";
@@ -149,7 +149,7 @@ fn phrases() -> String {
 }
 
 fn product() -> Vec<(String, String)> {
-    let rust = ["certs", "client", "node", "segments", "wire"].into_iter().flat_map(sources);
+    let rust = ["certs", "client", "node", "wire"].into_iter().flat_map(sources);
     let all = rust.chain(files("deploy/python/src", "py")).chain(files("node/gateway/src", "js"));
     let is_test = |name: &str| {
         ["/tests/", "/tests.rs", "/testing/", "/testing.rs"].iter().any(|part| name.contains(part))
