@@ -48,7 +48,6 @@ mod spoiled;
 mod status;
 mod survivors;
 mod texts;
-mod tidy;
 mod transactions;
 mod truncation;
 mod upgrade;

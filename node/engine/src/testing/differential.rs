@@ -478,6 +478,7 @@ pub fn compare<D: Database>(
     );
 }
 
+// Finds Bug::TopKIgnoresOffset.
 #[test]
 fn look_ups_give_the_results_of_the_model() {
     let rounds = beam_wire::env::sim::amount(0..6, 0..24);

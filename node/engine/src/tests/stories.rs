@@ -81,6 +81,7 @@ fn reads(paths: &[AccessPath]) -> Vec<u64> {
 }
 
 /// The standard sorts before it selects, so the first row of each person decides its place.
+// Finds Bug::DistinctBeforeAnySort.
 #[test]
 fn distinct_rows_are_sorted_by_a_variable_that_is_not_selected() {
     let source = memory(":a :score 2, 9 . :b :score 1, 5 . :c :score 3, 7 .");

@@ -203,6 +203,7 @@ fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
     post(&whole, &other).expect(204);
 }
 
+// Finds Bug::ReadListUnchecked.
 #[test]
 fn rights_on_graphs_hold_whatever_the_text_says() {
     let home = Home::small();

@@ -3,7 +3,7 @@
 
 use crate::http::cluster::{Expect, Home, Server, becomes, source};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use ring::signature::{Ed25519KeyPair, KeyPair};
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
 /// What a provider issues for an editor, and the changes for which that is refused, each with a

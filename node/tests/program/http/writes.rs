@@ -146,6 +146,7 @@ fn an_unknown_outcome_comes_with_a_key_that_settles_it() {
     becomes(true, || beam.metric(&["beam_http_errors_total", "client_timeout"]) >= 1.0);
 }
 
+// Finds Bug::PreconditionNotCommitted.
 #[test]
 fn a_precondition_holds_at_the_commit() {
     let home = Home::small();

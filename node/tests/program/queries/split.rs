@@ -94,6 +94,7 @@ fn rows_of(database: &dyn Database, query: &str) -> Vec<String> {
     }
 }
 
+// Finds Bug::LastRangeLost.
 #[test]
 fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
     let (cluster, dataset) = loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1));

@@ -72,6 +72,7 @@ fn with_prefixes(query: &str) -> String {
     format!("{} {query}", values::PREFIXES)
 }
 
+// Finds Bug::MorselOvertakes.
 #[test]
 fn any_number_of_threads_gives_the_same_rows_in_the_same_order() {
     // Short memory makes a query go on with one thread, at a point that depends on timing.

@@ -212,6 +212,7 @@ fn a_write_conflicts_with_reads_of_every_access_path_of_its_facts() {
 }
 
 /// The history has few slots, so threads often write the same one.
+// Finds Bug::DividedWritesUnhashed.
 #[test]
 fn the_write_history_is_the_same_with_any_number_of_threads() {
     let large_write = |number: u64| {

@@ -9,6 +9,7 @@ use beam_wire::{Term, codec};
 
 /// After each of two recoveries, it must agree with a replica that has never applied the lost
 /// entries.
+// Finds Bug::LentTermDropped.
 #[test]
 fn a_view_that_goes_back_drops_the_terms_of_the_lost_entries() {
     let mut given_up = [0; 2];
