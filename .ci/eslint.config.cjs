@@ -2,11 +2,11 @@
 const js = require("@eslint/js");
 const globals = require("globals");
 
-const PAGE = "node/gateway/src/page/assets/**";
+const PAGE = "node/roles/gateway/src/page/assets/**";
 
 module.exports = [
-  // These are libraries, which node/gateway/src/page/make-libraries.mjs has bundled.
-  { ignores: ["node/gateway/src/page/assets/{codemirror,dagre}.js"] },
+  // These are libraries, which node/roles/gateway/src/page/make-libraries.mjs has bundled.
+  { ignores: ["node/roles/gateway/src/page/assets/{codemirror,dagre}.js"] },
   // The second pattern matches scripts without an extension.
   { files: ["**/*.{js,mjs,cjs}", "**/!(*.*)"], ...js.configs.recommended },
   { files: [PAGE], languageOptions: { globals: globals.browser } },

@@ -28,7 +28,7 @@ import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import rdflib  # type: ignore[import-not-found, unused-ignore]
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(REPOSITORY / "deploy/python/src"))
+sys.path.insert(0, str(REPOSITORY / "client/python/src"))
 
 import beam_rdf
 

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(REPOSITORY / "deploy/python/src"))
+sys.path.insert(0, str(REPOSITORY / "client/python/src"))
 
 import beam_rdf
 

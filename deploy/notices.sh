@@ -36,15 +36,15 @@ while read -r name version license; do
 done <<<"$libraries"
 
 printf '\n======== world-atlas 2.0.2 (ISC), the base map of the web page\n'
-sed -En '/^\/\/ Made with Natural Earth/,/^$/ s|^// ?||p' node/gateway/src/page/assets/world.js
+sed -En '/^\/\/ Made with Natural Earth/,/^$/ s|^// ?||p' node/roles/gateway/src/page/assets/world.js
 
 for library in codemirror dagre; do
     printf '\n======== %s.js (MIT), a library of the web page\n' "$library"
-    sed -En '3,/^$/ s|^// ?||p' "node/gateway/src/page/assets/$library.js"
+    sed -En '3,/^$/ s|^// ?||p' "node/roles/gateway/src/page/assets/$library.js"
 done
 
 printf '\n======== schema.org 30.0 (CC-BY-SA-3.0), the terms of the built-in JSON-LD context\n'
-sed -En 's/^# //p' node/rdf/src/read/jsonld/schema_org.txt
+sed -En 's/^# //p' node/base/rdf/src/read/jsonld/schema_org.txt
 
 printf '\n======== EPSG Geodetic Parameter Dataset (EPSG Terms of Use), the parameters of national grids\n'
-sed -n '1s/^# Written by grids.py. //p' node/geo/src/system/grids.txt
+sed -n '1s/^# Written by grids.py. //p' node/query/geo/src/system/grids.txt

@@ -114,7 +114,7 @@ build_archive() {
 }
 
 build_wheel() (
-    cp -r --no-preserve=mode deploy/python "$work/wheel"
+    cp -r --no-preserve=mode client/python "$work/wheel"
     install -m 644 LICENSE "$work/third-party-notices" "$work/wheel"
     install -m 755 "$work/beam" "$work/wheel"
     cd "$work/wheel"

@@ -6,7 +6,7 @@ snippet applications/clients.md curl >example.sh
 prints '^s.urn:io.urn:moon$' bash -e example.sh
 
 call() { curl -sS --fail-with-body --user "beam:$BEAM_TOKEN" "$@"; }
-sparql=$BEAM_URL/sparql graph="$BEAM_URL/store?graph=urn:curl" sample=$repository/node/cli/src/demo/sample.ttl
+sparql=$BEAM_URL/sparql graph="$BEAM_URL/store?graph=urn:curl" sample=$repository/node/program/cli/src/demo/sample.ttl
 query='SELECT ?s { ?s ?p "Österreich"@de }'
 prints '"value": ?"[^"]*/Austria"' call "$sparql" --get --data-urlencode "query=$query"
 prints '/Austria</uri>' call "$sparql" -H 'Content-Type: application/sparql-query' -d "$query" -H 'Accept: application/sparql-results+xml'

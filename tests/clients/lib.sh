@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# The tests of clients need a gateway with node/cli/src/demo/sample.ttl in its default graph. Exit code 77 means skipped.
+# The tests of clients need a gateway with node/program/cli/src/demo/sample.ttl in its default graph. Exit code 77 means skipped.
 source "$(dirname "${BASH_SOURCE[0]}")/../deploy/lib.sh"
 : "${BEAM_URL:?the URL of a gateway that requires a token}" "${BEAM_TOKEN:?the token of a writer}"
 here=$repository/tests/clients python=${BEAM_PYTHON:-python3}

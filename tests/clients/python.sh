@@ -8,5 +8,5 @@ for module in pandas pyarrow rdflib; do
         skip "$module is not installed: see tests/clients/install.sh"
 done
 
-export BEAM PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$repository/deploy/python/src
-"$python" -m unittest discover --start-directory "$repository/deploy/python/tests" "$@"
+export BEAM PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$repository/client/python/src
+"$python" -m unittest discover --start-directory "$repository/client/python/tests" "$@"

@@ -13,7 +13,7 @@ from rdflib.plugins.stores.sparqlstore import SPARQLStore, SPARQLUpdateStore
 URL = os.environ["BEAM_URL"] + "/sparql"
 AUTH = ("beam", os.environ["BEAM_TOKEN"])
 WORLD = Namespace("https://example.org/world/")
-SAMPLE = Graph().parse(Path(__file__).parents[2] / "node/cli/src/demo/sample.ttl")
+SAMPLE = Graph().parse(Path(__file__).parents[2] / "node/program/cli/src/demo/sample.ttl")
 
 
 def default_graph(**options):

@@ -325,7 +325,7 @@ def metric_buffers(random: Random, count: int) -> None:
 
 def grids(random: Random) -> None:
     """Converts places of each grid's area both ways, and compares with the conversion that PROJ chooses."""
-    table = Path(__file__).parents[2] / "node/geo/src/system/grids.txt"
+    table = Path(__file__).parents[2] / "node/query/geo/src/system/grids.txt"
     codes = [int(line.split("|")[0]) for line in table.read_text().splitlines() if not line.startswith("#")]
     for code in codes:
         system = pyproj.CRS(code)

@@ -44,7 +44,7 @@ fn clock_and_chance_come_from_env() {
             &[
                 "wire/env/src/",
                 "wire/src/env/dns/",
-                "node/log/src/runtime.rs",
+                "node/roles/log/src/runtime.rs",
                 "certs/src/request.rs",
             ],
         ),
@@ -62,7 +62,7 @@ fn every_select_is_biased() {
     };
     let files = product()
         .into_iter()
-        .filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/cli"));
+        .filter(|(name, _)| !name.starts_with("node/roles/gateway") && !name.starts_with("node/program/cli"));
     let before_tests = |text: &str| text.split("mod tests {").next().unwrap_or_default().to_owned();
     assert_none(
         "select! is biased",

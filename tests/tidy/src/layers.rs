@@ -5,18 +5,18 @@ use std::fs;
 
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
 pub const FLOORS: [&[&str]; 13] = [
-    &["wire/model", "node/cores"],
-    &["wire/env", "segments", "node/geo", "node/iri"],
+    &["wire/model", "node/base/cores"],
+    &["wire/env", "node/storage/segments", "node/query/geo", "node/base/iri"],
     &["wire"],
-    &["certs", "node/disk", "node/rdf", "node/text"],
-    &["client/core", "node/functions", "node/quarantine", "node/remote", "node/web"],
-    &["client", "node/sparql"],
-    &["node/control", "node/engine", "node/load", "node/store"],
-    &["node/fanout", "node/migrate", "node/shacl"],
-    &["node/log", "node/view", "node/api", "node/gateway"],
-    &["node/backup"],
-    &["node/server"],
-    &["node/cli"],
+    &["certs", "node/storage/disk", "node/base/rdf", "node/query/text"],
+    &["client/core", "node/query/functions", "node/cluster/quarantine", "node/cluster/remote", "node/base/web"],
+    &["client", "node/query/sparql"],
+    &["node/cluster/control", "node/query/engine", "node/program/load", "node/storage/store"],
+    &["node/cluster/fanout", "node/storage/migrate", "node/query/shacl"],
+    &["node/roles/log", "node/roles/view", "node/roles/api", "node/roles/gateway"],
+    &["node/roles/backup"],
+    &["node/program/server"],
+    &["node/program/cli"],
     &["node"],
 ];
 
@@ -81,7 +81,7 @@ const ENGINE_FLOORS: [&str; 11] = [
 fn the_engine_uses_only_lower_floors() {
     for (floor, directory) in ENGINE_FLOORS.iter().enumerate() {
         let allowed = [&ENGINE_FLOORS[..=floor], &["Result", "QueryError"]].concat();
-        for (name, text) in sources(&format!("node/engine/src/{directory}")) {
+        for (name, text) in sources(&format!("node/query/engine/src/{directory}")) {
             for used in roots_of_paths(&text) {
                 assert!(
                     allowed.contains(&used),
@@ -92,7 +92,7 @@ fn the_engine_uses_only_lower_floors() {
     }
 
     let others = ["lib.rs", "parts.rs", "testing", "tests"];
-    for entry in fs::read_dir(root().join("node/engine/src")).unwrap().map(Result::unwrap) {
+    for entry in fs::read_dir(root().join("node/query/engine/src")).unwrap().map(Result::unwrap) {
         let name = entry.file_name().into_string().unwrap();
         assert!(
             ENGINE_FLOORS.contains(&name.as_str()) || others.contains(&name.as_str()),
@@ -122,10 +122,10 @@ fn roots_of_paths(text: &str) -> Vec<&str> {
 
 #[test]
 fn the_gateway_reaches_the_cluster_through_the_sdk() {
-    assert!(!dependencies("node/gateway").iter().any(|name| name == "remote" || name == "fanout"));
+    assert!(!dependencies("node/roles/gateway").iter().any(|name| name == "remote" || name == "fanout"));
     assert_none(
         "the gateway is a client of the SDK",
-        violations(&sources("node/gateway"), &["beam_wire::quic"], &[]),
+        violations(&sources("node/roles/gateway"), &["beam_wire::quic"], &[]),
     );
 }
 
@@ -133,7 +133,7 @@ fn the_gateway_reaches_the_cluster_through_the_sdk() {
 fn segments_touch_no_file() {
     assert_none(
         "segments are read through `ReadAt`",
-        violations(&sources("segments/src"), &["std::fs"], &[]),
+        violations(&sources("node/storage/segments/src"), &["std::fs"], &[]),
     );
 }
 
@@ -158,7 +158,7 @@ fn the_program_needs_no_simulator() {
 #[test]
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
-    let excused = ["node/rdf", "node/engine", "node/functions", "node/shacl", "node/sparql"];
+    let excused = ["node/base/rdf", "node/query/engine", "node/query/functions", "node/query/shacl", "node/query/sparql"];
     assert_none(
         "only rdf and the engine use the oxigraph crates",
         violations(&product(), &words, &excused),
@@ -169,6 +169,6 @@ fn only_rdf_and_the_engine_use_oxigraph_crates() {
 fn only_the_reader_of_earlier_layouts_uses_fjall() {
     assert_none(
         "only the reader of earlier layouts uses fjall",
-        violations(&product(), &["fjall::"], &["node/migrate/"]),
+        violations(&product(), &["fjall::"], &["node/storage/migrate/"]),
     );
 }

@@ -6,7 +6,7 @@ use crate::{assert_none, sources};
 #[test]
 fn only_tests_and_the_simulator_turn_probes_on() {
     for directory in
-        FLOORS.concat().into_iter().chain([".", "bench", "tests/cluster", "tests/testbed"])
+        FLOORS.concat().into_iter().chain([".", "bench", "tests/cluster", "tests/support/testbed"])
     {
         let manifest = manifest(directory);
         let mut released =

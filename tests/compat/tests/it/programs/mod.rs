@@ -132,7 +132,7 @@ fn the_python_program_works() {
     let home = beam_testbed::Home::empty(BEAM).unwrap();
     let mut program = home.command_of("python3", &["-B"]);
     program.arg(frozen("python_program.py")).arg(BEAM);
-    succeeds(&program.env("PYTHONPATH", repository().join("deploy/python/src")).output().unwrap());
+    succeeds(&program.env("PYTHONPATH", repository().join("client/python/src")).output().unwrap());
 }
 
 fn repository() -> PathBuf {
