@@ -7,7 +7,7 @@
 //! The protocol rests on two crates, and exports their items: `beam-model` has the data model, and
 //! `beam-env` has the clock, random numbers, sockets and tasks.
 //!
-//! The message modules do not depend on tokio or sockets; `tests/cluster/tests/it/tidy.rs` checks that.
+//! The message modules do not depend on tokio or sockets; `tests/tidy/` checks that.
 
 #![deny(missing_docs)]
 

@@ -1,5 +1,5 @@
 //! A cluster with tiny sizes gives the right results, and its work crosses every size: see
-//! [`Sizes`]. The generated requests of `node/tests/exact` cross the [`SIZES_OF_REQUESTS`].
+//! [`Sizes`]. The generated requests of `tests/program/exact` cross the [`SIZES_OF_REQUESTS`].
 
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
@@ -19,7 +19,7 @@ use beam_wire::topology::Topology;
 use beam_wire::{Range, Term, TermId};
 use std::time::Duration;
 
-/// These need replicas that hold everything, as in `node/tests/queries/split.rs`.
+/// These need replicas that hold everything, as in `tests/program/queries/split.rs`.
 const SIZES_OF_SPLITS: [Size; 2] = [Size::SplitWork, Size::SplitBytes];
 
 /// After this time without writes, views have done their background work.

@@ -1,4 +1,4 @@
-//! Who runs a query that is split over replicas. `node/tests/queries/split.rs` compares the
+//! Who runs a query that is split over replicas. `tests/program/queries/split.rs` compares the
 //! answers.
 
 use anyhow::{Result, ensure};

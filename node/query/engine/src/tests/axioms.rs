@@ -1,4 +1,4 @@
-//! `owl:hasSelf` and `owl:sameAs`. `node/tests/queries/` compares inference in a cluster with
+//! `owl:hasSelf` and `owl:sameAs`. `tests/program/queries/` compares inference in a cluster with
 //! another reasoner.
 
 use crate::testing::{Database, Memory};

@@ -1,4 +1,4 @@
-//! Validation of data in memory. `node/tests/queries/` has the tests that need a cluster.
+//! Validation of data in memory. `tests/program/queries/` has the tests that need a cluster.
 
 mod generated;
 mod jena;

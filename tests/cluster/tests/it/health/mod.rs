@@ -38,7 +38,7 @@ macro_rules! stories {
         fn has_a_story(finding: &Finding) {
             match &finding.cause {
                 $($cause => {})*
-                // Only real processes have these: see `node/tests/cli/` and `tests/deploy/`.
+                // Only real processes have these: see `tests/program/cli/` and `tests/deploy/`.
                 Cause::Ailing {
                     ailment:
                         Ailment::SmallBuffers { .. }

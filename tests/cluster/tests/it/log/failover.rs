@@ -134,7 +134,13 @@ fn packet_loss_causes_no_election() {
             nodes.env.sleep(ms(10_000)).await;
             let term = |c: &LogNodes| c.info("log-va").unwrap().term;
             let before = term(&nodes);
-            nodes.env.sleep(seconds(60)).await;
+            nodes.env.sleep(seconds(amount(60, 1800))).await;
+            assert_eq!(term(&nodes), before, "seed {seed}");
+
+            // One voter now misses the leader for good, which is no majority.
+            let [va, ie] = ["log-va", "log-ie"].map(|host| nodes.machines[host].address);
+            nodes.world.net().part(&[va], &[ie]);
+            nodes.env.sleep(seconds(2)).await;
             assert_eq!(term(&nodes), before, "seed {seed}");
             Ok(())
         });
