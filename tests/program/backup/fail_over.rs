@@ -1,32 +1,32 @@
 //! Runs the commands of docs/recover/restore.md, which it reads from that page.
 
-use crate::backup::{BEAM, Site};
+use super::single_node::SingleNode;
+use crate::inputs::read_source;
+use crate::processes::{await_exit, error_of, fails, succeeds, text};
 use beam_client::SHAPES_GRAPH;
-use beam_testbed::output::{fails, succeeds, text};
-use beam_testbed::{Process, eventually};
+use beam_testbed::Process;
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
+use std::sync::LazyLock;
 
-const PAGE: &str = include_str!("../../../docs/recover/restore.md");
+static PAGE: LazyLock<String> = LazyLock::new(|| read_source("docs/recover/restore.md"));
 const SAVED: [&str; 2] = ["diverged/default.rdfp", "diverged/databases.json"];
 const PATCH: &str = "diverged.rdfp";
 
 #[test]
 fn a_fail_over_and_back_loses_no_write() {
     let bucket = tempfile::tempdir().unwrap();
-    let variables = [("URL", format!("file://{}", bucket.path().display()))];
+    let variables = [("URL".into(), format!("file://{}", bucket.path().display()))];
     let [follow] = commands("Fail over to another site, and back");
     let [export, apply] = commands("3. Save the writes of the old site");
 
-    let mut first = Site::new(&variables);
+    let mut first = SingleNode::new(&variables);
     first.start("");
     let writer = first.start_writer("beam backup $URL --follow");
     let address =
         "GRAPH <urn:people> { <urn:ann> <urn:address> [ <urn:city> 'Cork' ; <urn:zip> 1 ] }";
     succeeds(&first.update("--archived", &format!("INSERT DATA {{ [] <urn:p> 1 . {address} }}")));
-    let mut second = Site::new(&variables);
+    let mut second = SingleNode::new(&variables);
     second.start_by(follow);
     second.has("1");
     fails(&first.shell(export), 1, &["shows no successor"]);
@@ -69,7 +69,7 @@ fn a_fail_over_and_back_loses_no_write() {
 }
 
 /// Changes an old blank node, the settings and the shapes, and adds more than fits into one entry.
-fn write_while_cut_off(site: &Site) {
+fn write_while_cut_off(site: &SingleNode) {
     let relocate = "WITH <urn:people> DELETE { ?a <urn:city> ?c } INSERT { ?a <urn:city> \
                     'Os\\nlo'@no } WHERE { ?a <urn:city> ?c }";
     succeeds(&site.update("", "INSERT DATA { [] <urn:p> 2 }"));
@@ -79,7 +79,7 @@ fn write_while_cut_off(site: &Site) {
     let lines = Vec::from_iter(
         (0..3000).map(|number| format!("_:n{number} <urn:text> \"{number:0>500}\" _:graph .")),
     );
-    fs::write(site.home.path().join("large.nq"), lines.join("\n")).unwrap();
+    site.home.write("large.nq", lines.join("\n"));
     succeeds(&site.run("load large.nq"));
 
     let shape =
@@ -88,13 +88,13 @@ fn write_while_cut_off(site: &Site) {
 }
 
 /// The difference of two exports has the same rows as the patch of an old site.
-fn without_history(old: &Site, variables: &[(&'static str, String)]) {
-    let patch = old.read(SAVED[0]);
+fn without_history(old: &SingleNode, variables: &[(String, String)]) {
+    let patch = old.home.read(SAVED[0]);
     let fork = patch.split([' ', ',']).find(|word| word.starts_with("1.")).unwrap();
     let [follow, rest @ ..] = commands::<8>("If the fork is older than the history");
     let (exports, comparison) = rest.split_at(3);
 
-    let mut past = Site::new(variables);
+    let mut past = SingleNode::new(variables);
     past.start_by(&follow.replace("$FORK", fork));
     past.has("1");
     for (site, file) in [(&past, "fork.nq"), (old, "old.nq")] {
@@ -108,7 +108,7 @@ fn without_history(old: &Site, variables: &[(&'static str, String)]) {
     let rows =
         patch.lines().skip(1).map(|row| Vec::from_iter(row.split(' ').map(as_exported)).join(" "));
     assert!(
-        BTreeSet::from_iter(past.read(PATCH).lines().map(String::from)) == rows.collect(),
+        BTreeSet::from_iter(past.home.read(PATCH).lines().map(String::from)) == rows.collect(),
         "the patches differ"
     );
 }
@@ -120,7 +120,7 @@ fn commands<const N: usize>(heading: &str) -> [&'static str; N] {
     Vec::from_iter(section.filter_map(|line| line.strip_prefix("    "))).try_into().expect(heading)
 }
 
-impl Site {
+impl SingleNode {
     /// Returns the writer.
     fn promote(&mut self) -> Process {
         let [node, writer] = commands("1. Promote the standby");
@@ -132,16 +132,9 @@ impl Site {
         let [node, writer] = commands("2. Fence the old site");
         self.start_by(node);
         fails(&self.run("backup diverged"), 1, &["is not fenced", "--since"]);
-        let mut writer = self.spawn(writer);
-        eventually("the old writer exits")
-            .sees_blocking(|| writer.exit_status(), Option::is_some)
-            .unwrap();
+        await_exit(&mut self.spawn(writer));
         let refused = self.update("", "INSERT DATA { [] <urn:p> 9 }");
-        assert!(
-            !refused.status.success() && text(&refused).contains("fenced"),
-            "{}",
-            text(&refused)
-        );
+        assert!(error_of(&refused).contains("fenced"), "{refused:?}");
         fails(&self.run("query ASK{}"), 4, &["is fenced", "`recent`"]);
         fails(&self.run("query ASK{} --at -0s"), 4, &["is fenced"]);
     }
@@ -149,14 +142,12 @@ impl Site {
     fn start_by(&mut self, line: &str) {
         self.node = None;
         self.node = Some(self.spawn(line));
-        self.until("query --at recent ASK{?s?p?o}", |output| output.status.success());
+        self.home.run_until_success("query --at recent ASK{?s?p?o}");
     }
 
     fn start_writer(&self, line: &str) -> Process {
         let writer = self.spawn(line);
-        self.until("status", |output| {
-            output.status.success() && text(output).contains("restorable from 2")
-        });
+        self.await_backup();
         writer
     }
 
@@ -169,26 +160,15 @@ impl Site {
         succeeds(&self.shell(&exports)).lines().map(str::to_owned).collect()
     }
 
-    fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.home.path().join(file)).unwrap()
-    }
-
-    fn send(&self, file: &str, to: &Site) {
-        fs::write(to.home.path().join(file), self.read(file)).unwrap();
+    fn send(&self, file: &str, to: &SingleNode) {
+        to.home.write(file, self.home.read(file));
     }
 
     fn spawn(&self, line: &str) -> Process {
-        Process::spawn(&mut self.script(&format!("exec {line}"))).unwrap()
+        Process::spawn(&mut self.home.shell(&format!("exec {line}"))).unwrap()
     }
 
     fn shell(&self, lines: &str) -> Output {
-        self.script(lines).output().unwrap()
-    }
-
-    fn script(&self, lines: &str) -> Command {
-        let path = format!("{}:/usr/bin:/bin", Path::new(BEAM).parent().unwrap().display());
-        let mut command = self.home.command_of("sh", &["-ec", lines]);
-        command.env_clear().envs(self.variables.iter().cloned()).env("PATH", path);
-        command
+        self.home.shell(lines).output().unwrap()
     }
 }

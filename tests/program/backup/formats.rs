@@ -1,25 +1,13 @@
 //! The samples in `tests/compat` of bucket objects, and of what log nodes keep about backups.
 
-use super::Site;
-use beam_testbed::Process;
-use beam_testbed::output::{fails, succeeds};
+use super::single_node::{SingleNode, copy_sample};
+use crate::processes::{fails, succeeds};
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
 /// A site whose directory `sample` is a copy of a sample.
-fn site_with(sample: &str) -> Site {
-    let site = Site::new(&[]);
-    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/compat").join(sample);
-    assert!(
-        Command::new("cp")
-            .arg("-r")
-            .arg(sample)
-            .arg(site.home.path().join("sample"))
-            .status()
-            .unwrap()
-            .success()
-    );
+fn site_with(sample: &str) -> SingleNode {
+    let site = SingleNode::new(&[]);
+    copy_sample(&site.home, sample, "sample");
     site
 }
 
@@ -46,7 +34,7 @@ fn the_samples_of_both_formats_are_restored() {
 fn a_first_epoch_of_format_1_is_restored_without_its_record() {
     let mut site = site_with("continuous");
     for folder in ["epochs", "log/2754351"] {
-        fs::remove_dir_all(site.home.path().join("sample/bucket").join(folder)).unwrap();
+        fs::remove_dir_all(site.home.path("sample/bucket").join(folder)).unwrap();
     }
     site.start("--restore-from sample/bucket --key sample/sample.key");
     site.has("1 2 3");
@@ -78,13 +66,9 @@ fn the_sample_of_a_fence_holds_until_its_backup_is_forgotten() {
     let mut site = site_with("markers");
     site.start("");
     site.node = None;
-    fs::copy(
-        site.home.path().join("sample/ownership"),
-        site.home.path().join("data/log/ownership"),
-    )
-    .unwrap();
-    site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
-    site.until("query --at recent SELECT*{?s?p?o}", |output| output.status.success());
+    fs::copy(site.home.path("sample/ownership"), site.home.path("data/log/ownership")).unwrap();
+    site.spawn_node("");
+    site.home.run_until_success("query --at recent SELECT*{?s?p?o}");
 
     let insert = "INSERT DATA { [] <urn:p> 1 }";
     fails(&site.update("", insert), 1, &["is fenced", "/srv/backup"]);

@@ -1,83 +1,58 @@
 //! Commands that run while their database is restored, and the writes of an old site in several
 //! databases.
 
-use super::Site;
-use beam_testbed::output::{fails, succeeds};
-use beam_testbed::{Process, eventually};
+use super::single_node::SingleNode;
+use crate::processes::{await_exit, fails, succeeds};
 use rustix::process::Signal;
 use std::fs;
 
-impl Site {
+impl SingleNode {
     fn back_up(&self) -> String {
-        let url = format!("file://{}/bucket", self.home.path().display());
+        let url = format!("file://{}", self.home.path("bucket").display());
         succeeds(&self.run(&format!("backup {url}")));
         url
     }
 
     fn lose_and_restore(&mut self, url: &str) {
         self.node = None;
-        fs::remove_dir_all(self.home.path().join("data")).unwrap();
+        fs::remove_dir_all(self.home.path("data")).unwrap();
         self.start(&format!("--restore-from {url}"));
-    }
-
-    fn write_file(&self, name: &str, text: &str) {
-        let path = self.home.path().join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
     }
 }
 
 #[test]
 fn a_load_of_several_files_fails_if_a_restore_has_taken_some() {
     const FILES: usize = 2000;
-    let mut site = Site::new(&[]);
+    let mut site = SingleNode::new(&[]);
     site.start("");
     let url = site.back_up();
     (0..FILES).for_each(|n| {
-        site.write_file(&format!("files/{n:04}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n"))
+        site.home.write(&format!("files/{n:04}.nt"), format!("<urn:s{n}> <urn:q> \"{n}\" .\n"))
     });
 
-    let mut load = Process::spawn(
-        site.command("load files --batch 1 --in-flight 1").env("HOME", site.home.path()),
-    )
-    .unwrap();
-    let has_some = || {
-        succeeds(&site.command("query").arg("ASK { <urn:s3> ?p ?o }").output().unwrap())
-            .contains("true")
-    };
+    let mut load = site.home.spawn("load files --batch 1 --in-flight 1");
+    let has_some = || succeeds(&site.run("query ASK{<urn:s3>?p?o}")).contains("true");
     load.wait_until("some files are loaded", |_| has_some()).unwrap();
     load.signal(Signal::STOP).unwrap();
     site.lose_and_restore(&url);
     load.signal(Signal::CONT).unwrap();
-    let ended = eventually("the load ends")
-        .sees_blocking(|| load.exit_status(), Option::is_some)
-        .unwrap()
-        .unwrap();
-    assert!(
-        !ended.success() && load.output().contains("has lost facts of this load"),
-        "{}",
-        load.output()
-    );
+    assert!(!await_exit(&mut load).success(), "{load}");
+    assert!(load.output().contains("has lost facts of this load"), "{load}");
 
-    succeeds(&site.command("load files").env("HOME", site.home.path()).output().unwrap());
-    let count = site
-        .command("query --format csv")
-        .arg("SELECT (COUNT(*) AS ?n) { ?s <urn:q> ?o }")
-        .output()
-        .unwrap();
-    assert_eq!(succeeds(&count).lines().last(), Some(FILES.to_string().as_str()));
+    succeeds(&site.run("load files"));
+    assert_eq!(site.home.rows("SELECT (COUNT(*) AS ?n) { ?s <urn:q> ?o }"), FILES.to_string());
 }
 
 #[test]
 fn an_idle_follower_applies_again_what_a_restore_has_lost() {
-    let mut site = Site::new(&[]);
+    let mut site = SingleNode::new(&[]);
     site.start("");
     let patch = |value| format!("TX .\nA <urn:s> <urn:p> \"{value}\" .\nTC .\n");
-    site.write_file("patches/1.rdfp", &patch(1));
-    let _follower = Process::spawn(&mut site.command("patch --follow patches")).unwrap();
+    site.home.write("patches/1.rdfp", patch(1));
+    let _follower = site.home.spawn("patch --follow patches");
     site.has("1");
     let url = site.back_up();
-    site.write_file("patches/2.rdfp", &patch(2));
+    site.home.write("patches/2.rdfp", patch(2));
     site.has("1 2");
 
     site.lose_and_restore(&url);
@@ -86,7 +61,7 @@ fn an_idle_follower_applies_again_what_a_restore_has_lost() {
 
 #[test]
 fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
-    let mut site = Site::new(&[]);
+    let mut site = SingleNode::new(&[]);
     site.start("");
     for name in ["written", "dropped", "replaced", "quiet", "erased"] {
         succeeds(&site.run(&format!("database create {name}")));
@@ -118,7 +93,7 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
         1,
         &["erased.rdfp is missing, so nothing was changed"],
     );
-    site.write_file("saved/erased.rdfp", "TX .\nA <urn:s> <urn:p> \"2\" .\nTC .\n");
+    site.home.write("saved/erased.rdfp", "TX .\nA <urn:s> <urn:p> \"2\" .\nTC .\n");
     assert!(!site.run("backup apply saved").status.success(), "a drop needs consent");
     for _ in 0..2 {
         // The second restore loses what was applied.

@@ -1,7 +1,7 @@
 //! A backup has all data, so only its owner may read it.
 
-use crate::backup::Site;
-use beam_testbed::output::succeeds;
+use super::single_node::SingleNode;
+use crate::processes::succeeds;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -21,10 +21,10 @@ fn modes(directory: &Path) -> Vec<(PathBuf, u32)> {
 
 #[test]
 fn a_backup_into_a_directory_that_everybody_reads_is_private() {
-    let mut site = Site::new(&[]);
+    let mut site = SingleNode::new(&[]);
     site.start("");
-    succeeds(&site.command("update").arg("INSERT DATA { <urn:a> <urn:p> 1 }").output().unwrap());
-    let directories = ["continuous", "of-log"].map(|name| site.home.path().join(name));
+    succeeds(&site.update("", "INSERT DATA { <urn:a> <urn:p> 1 }"));
+    let directories = ["continuous", "of-log"].map(|name| site.home.path(name));
     for directory in &directories {
         fs::create_dir(directory).unwrap();
         fs::set_permissions(directory, fs::Permissions::from_mode(0o755)).unwrap();

@@ -1,42 +1,34 @@
 //! `beam log recover` beside a backup that has more than the nodes.
 
-use super::Site;
-use beam_testbed::output::{fails, succeeds, text};
-use beam_testbed::{Process, eventually};
+use super::single_node::SingleNode;
+use crate::processes::{fails, succeeds};
+use beam_testbed::eventually;
 use std::fs;
-use std::process::{Command, Output};
+use std::process::Output;
 
 /// Starts a node whose log is empty, and returns the first output of the command that has found its
 /// view.
-fn start_and_plan(site: &mut Site) -> Output {
-    site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
+fn start_and_plan(site: &mut SingleNode) -> Output {
+    site.spawn_node("");
     let has_plan = |output: &Output| String::from_utf8_lossy(&output.stdout).contains(" backup ");
     eventually("a recovery is planned").sees_blocking(|| site.run("log recover"), has_plan).unwrap()
 }
 
 #[test]
 fn a_recovery_gives_up_no_archived_write_unless_it_is_told_to() {
-    let mut site = Site::new(&[]);
-    let home = site.home.path().to_owned();
+    let mut site = SingleNode::new(&[]);
+    let home = site.home.directory().to_owned();
     let url = home.join("bucket").display().to_string();
     succeeds(&site.run("backup key secret"));
     site.start("");
     succeeds(&site.update("", "INSERT DATA { [] <urn:p> 1 }"));
     site.has("1");
     site.node.take().unwrap().stop().unwrap();
-    assert!(
-        Command::new("cp")
-            .args(["-a", "data/view", "old-view"])
-            .current_dir(&home)
-            .status()
-            .unwrap()
-            .success()
-    );
+    succeeds(&site.home.shell("cp -a data/view old-view").output().unwrap());
 
     site.start("");
-    let writer =
-        Process::spawn(&mut site.command(&format!("backup {url} --key secret --follow"))).unwrap();
-    site.until("status", |output| text(output).contains("restorable from 2"));
+    let writer = site.home.spawn(&format!("backup {url} --key secret --follow"));
+    site.await_backup();
     succeeds(&site.update("--archived", "INSERT DATA { [] <urn:p> 2 }"));
     drop(writer);
 

@@ -1,15 +1,13 @@
 //! Several databases in one cluster, through the commands and through the SDK.
 
-use crate::cli::{BEAM, Cluster, serving};
+use crate::processes::{Home, fails, says, succeeds};
 use beam_client::{
     Builder, Client, ClientError, CopyOptions, ErrorKind, LoadError, Position, SHAPES_GRAPH, Term,
 };
-use beam_testbed::output::{fails, succeeds};
-use beam_testbed::{Home, TopologyBuilder};
+use beam_testbed::TopologyBuilder;
 use beam_wire::Role;
 use futures::stream::{self, StreamExt};
 use serde_json::Value;
-use std::process::Output;
 
 /// Under shapes, a transaction with this many facts does not fit into the memory of a query.
 const MANY_FACTS: usize = 4500;
@@ -29,36 +27,26 @@ const BREAKS_SHAPES: &str = "INSERT DATA { <urn:x:nameless> a <urn:x:Item> }";
 fn commands_and_programs_keep_databases_apart_and_copy_them() {
     let nodes = TopologyBuilder::new(&["va"]).node("all", "va", &Role::ALL).partition(1, 2);
     let nodes = nodes.node("view", "va", &[Role::View]).partition(2, 2);
-    let topology = nodes
-        .with(|it| (it.query.memory_mib, it.verdicts.slots_log2) = (Some(QUERY_MEMORY_MIB), 16));
-    let home = Home::new(BEAM, &topology.build_on_loopback().unwrap()).unwrap();
-    let cluster = Cluster { process: serving(&home), home };
+    let home = Home::of(nodes.with(|it| it.query.memory_mib = Some(QUERY_MEMORY_MIB)));
+    let _cluster = home.dev();
 
-    mistakes_create_nothing(&cluster);
-    let shop = fill_shop(&cluster);
-    a_copy_has_everything_and_can_be_undone(&cluster, &shop);
-    a_drop_is_undone_from_the_history_or_a_backup(&cluster, &shop);
-    a_copy_with_shapes_may_exceed_the_memory_of_a_query(&cluster);
+    mistakes_create_nothing(&home);
+    let shop = fill_shop(&home);
+    a_copy_has_everything_and_can_be_undone(&home, &shop);
+    a_drop_is_undone_from_the_history_or_a_backup(&home, &shop);
+    a_copy_with_shapes_may_exceed_the_memory_of_a_query(&home);
 
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let builder = Client::builder().topology(cluster.home.path().join("topology.toml"));
-        let client = builder.certs(cluster.home.certs()).client("admin").open().await.unwrap();
+        let builder = Client::builder().topology(home.path("topology.toml"));
+        let client =
+            builder.certs(home.path("beam-data/certs")).client("admin").open().await.unwrap();
         a_failed_copy_leaves_nothing(&client).await;
         loads_and_feeds_end_with_their_database(&client).await;
     });
 }
 
-/// Runs a command whose words have no spaces.
-fn beam(cluster: &Cluster, line: &str) -> Output {
-    cluster.beam(&Vec::from_iter(line.split(' ')))
-}
-
-fn json(cluster: &Cluster, line: &str) -> Value {
-    serde_json::from_str(&succeeds(&beam(cluster, &format!("{line} --output json")))).unwrap()
-}
-
-fn names(cluster: &Cluster) -> Vec<String> {
-    let listed = json(cluster, "database list");
+fn names(home: &Home) -> Vec<String> {
+    let listed = home.json("database list");
     listed["databases"]
         .as_array()
         .unwrap()
@@ -68,53 +56,50 @@ fn names(cluster: &Cluster) -> Vec<String> {
 }
 
 /// Runs the command that another one has printed to undo itself.
-fn undo(cluster: &Cluster, done: &Value) {
-    succeeds(&beam(
-        cluster,
-        &format!("{} --yes", done["undo"].as_str().unwrap().strip_prefix("beam ").unwrap()),
-    ));
+fn undo(home: &Home, done: &Value) {
+    succeeds(
+        &home.run(&format!(
+            "{} --yes",
+            done["undo"].as_str().unwrap().strip_prefix("beam ").unwrap()
+        )),
+    );
 }
 
 /// The data, the shapes and the settings, each fact on a line. An export does not read as a copy
 /// does.
-fn content(cluster: &Cluster, database: &str) -> Vec<String> {
+fn content(home: &Home, database: &str) -> Vec<String> {
     let system = "SELECT * FROM <urn:beam:config> { ?s ?p ?o }";
-    let system =
-        succeeds(&cluster.beam(&["query", system, "--output", "tsv", "--database", database]));
-    let data = succeeds(&cluster.beam(&["export", "--database", database]));
+    let system = succeeds(&home.run(&["query", system, "--output", "tsv", "--database", database]));
+    let data = succeeds(&home.run(&["export", "--database", database]));
     let mut lines = Vec::from_iter(data.lines().chain(system.lines().skip(1)).map(str::to_owned));
     lines.sort();
     lines
 }
 
-fn mistakes_create_nothing(cluster: &Cluster) {
-    cluster.file("data.trig", DATA);
+fn mistakes_create_nothing(home: &Home) {
+    home.write("data.trig", DATA);
     for line in
         ["query ASK{}", "load data.trig", "history", "config list", "shell", "database drop"]
     {
         let option = if line == "database drop" { "" } else { " --database" };
-        fails(&beam(cluster, &format!("{line}{option} shop")), 1, &["there is no database `shop`"]);
+        fails(&home.run(&format!("{line}{option} shop")), 1, &["there is no database `shop`"]);
     }
-    fails(&beam(cluster, "database copy shop staging"), 1, &["there is no database `shop`"]);
-    fails(&beam(cluster, "database create a/b"), 2, &["invalid database name"]);
-    fails(&beam(cluster, "database create shop --client writer"), 5, &["admin"]);
-    fails(&beam(cluster, "database create default"), 1, &["exists"]);
-    fails(&beam(cluster, "database drop default --yes"), 1, &["cannot be dropped"]);
-    fails(
-        &beam(cluster, "database copy default default --replace"),
-        1,
-        &["both source and target"],
-    );
-    fails(&beam(cluster, "status --database shop"), 2, &["--database"]);
-    assert_eq!(names(cluster), ["default"]);
+    fails(&home.run("database copy shop staging"), 1, &["there is no database `shop`"]);
+    fails(&home.run("database create a/b"), 2, &["invalid database name"]);
+    fails(&home.run("database create shop --client writer"), 5, &["admin"]);
+    fails(&home.run("database create default"), 1, &["exists"]);
+    fails(&home.run("database drop default --yes"), 1, &["cannot be dropped"]);
+    fails(&home.run("database copy default default --replace"), 1, &["both source and target"]);
+    fails(&home.run("status --database shop"), 2, &["--database"]);
+    assert_eq!(names(home), ["default"]);
 }
 
 /// Returns its content.
-fn fill_shop(cluster: &Cluster) -> Vec<String> {
-    succeeds(&beam(cluster, "database create shop"));
-    let loaded = json(cluster, "load data.trig --database shop");
+fn fill_shop(home: &Home) -> Vec<String> {
+    succeeds(&home.run("database create shop"));
+    let loaded = home.json("load data.trig --database shop");
     assert!(loaded["revert"].as_str().unwrap().ends_with(" --database shop"), "{loaded}");
-    cluster.file("shapes.ttl", SHAPES);
+    home.write("shapes.ttl", SHAPES);
     for line in [
         &format!("load shapes.ttl --graph {SHAPES_GRAPH}"),
         "config set inference rdfs",
@@ -122,122 +107,112 @@ fn fill_shop(cluster: &Cluster) -> Vec<String> {
         "config set allow-shacl-warnings true",
         "index add text --predicate ex:name --no-wait",
     ] {
-        let mut command = cluster.home.command(&Vec::from_iter(line.split(' ')));
+        let mut command = home.command(line);
         succeeds(&command.env("BEAM_DATABASE", "shop").output().unwrap());
     }
 
-    assert_eq!(content(cluster, "default"), [""; 0]);
+    assert_eq!(content(home, "default"), [""; 0]);
     fails(
-        &beam(cluster, "query ASK{} --database shop --client reader"),
+        &home.run("query ASK{} --database shop --client reader"),
         1,
         &["there is no database `shop`"],
     );
-    let shop = content(cluster, "shop");
+    let shop = content(home, "shop");
     assert_eq!(shop.len(), 7 + 4 + 6, "{shop:#?}");
     shop
 }
 
-fn a_copy_has_everything_and_can_be_undone(cluster: &Cluster, shop: &[String]) {
+fn a_copy_has_everything_and_can_be_undone(home: &Home, shop: &[String]) {
     let receipt = "GRAPH <urn:beam:config> { <urn:beam:key:1> <urn:beam:receipt:0> 'of shop' }";
-    succeeds(&cluster.beam(&[
-        "update",
-        &format!("INSERT DATA {{ {receipt} }}"),
-        "--database",
-        "shop",
-    ]));
+    succeeds(&home.run(&["update", &format!("INSERT DATA {{ {receipt} }}"), "--database", "shop"]));
     assert_eq!(
-        json(cluster, "database copy shop staging")["facts"],
+        home.json("database copy shop staging")["facts"],
         shop.len() + 1,
         "a retry would be applied twice"
     );
-    succeeds(&cluster.beam(&[
+    succeeds(&home.run(&[
         "update",
         &format!("DELETE DATA {{ {receipt} }}"),
         "--database",
         "staging",
     ]));
-    assert_eq!(content(cluster, "staging"), shop);
-    fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
-    succeeds(&cluster.beam(&[
-        "update",
-        &format!("DELETE DATA {{ {receipt} }}"),
-        "--database",
-        "shop",
-    ]));
+    assert_eq!(content(home, "staging"), shop);
+    fails(&home.run(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
+    succeeds(&home.run(&["update", &format!("DELETE DATA {{ {receipt} }}"), "--database", "shop"]));
 
-    succeeds(&cluster.beam(&["update", BREAKS_SHAPES]));
-    succeeds(&beam(cluster, "config set prefix.old urn:old:"));
-    let default = content(cluster, "default");
-    fails(&beam(cluster, "database copy default staging"), 1, &["exists already", "--replace"]);
-    fails(&beam(cluster, "database copy default staging --replace"), 2, &["--yes"]);
-    succeeds(&beam(cluster, "database copy default staging --replace --plan"));
+    succeeds(&home.run(&["update", BREAKS_SHAPES]));
+    succeeds(&home.run("config set prefix.old urn:old:"));
+    let default = content(home, "default");
+    fails(&home.run("database copy default staging"), 1, &["exists already", "--replace"]);
+    fails(&home.run("database copy default staging --replace"), 2, &["--yes"]);
+    succeeds(&home.run("database copy default staging --replace --plan"));
     for (source, target, after, before) in
         [("default", "staging", &*default, shop), ("shop", "default", shop, &default)]
     {
-        let copied = json(cluster, &format!("database copy {source} {target} --replace --yes"));
-        assert_eq!(content(cluster, target), after);
-        undo(cluster, &copied);
-        assert_eq!(content(cluster, target), before);
+        let copied = home.json(&format!("database copy {source} {target} --replace --yes"));
+        assert_eq!(content(home, target), after);
+        undo(home, &copied);
+        assert_eq!(content(home, target), before);
     }
 
-    let then = json(cluster, "database list")["at"].as_str().unwrap().to_owned();
-    succeeds(&cluster.beam(&[
+    let then = home.json("database list")["at"].as_str().unwrap().to_owned();
+    succeeds(&home.run(&[
         "update",
         "DROP ALL ; INSERT DATA { <urn:a> <urn:b> 1 }",
         "--database",
         "staging",
     ]));
-    succeeds(&beam(cluster, &format!("database copy staging staging --at {then} --replace --yes")));
-    assert_eq!(content(cluster, "staging"), shop);
+    succeeds(&home.run(&format!("database copy staging staging --at {then} --replace --yes")));
+    assert_eq!(content(home, "staging"), shop);
 }
 
-fn a_drop_is_undone_from_the_history_or_a_backup(cluster: &Cluster, shop: &[String]) {
-    succeeds(&beam(cluster, "backup saved"));
-    fails(&beam(cluster, "database drop shop"), 2, &["--yes"]);
-    let dropped = json(cluster, "database drop shop --yes");
-    assert_eq!(names(cluster), ["default", "staging"]);
+fn a_drop_is_undone_from_the_history_or_a_backup(home: &Home, shop: &[String]) {
+    succeeds(&home.run("backup saved"));
+    fails(&home.run("database drop shop"), 2, &["--yes"]);
+    let dropped = home.json("database drop shop --yes");
+    assert_eq!(names(home), ["default", "staging"]);
 
-    let listed = json(cluster, "database list --dropped");
+    let listed = home.json("database list --dropped");
     let last = listed["databases"][1]["last_version"].as_str().unwrap();
     assert_eq!(dropped["undo"], format!("beam database copy shop shop --at {last}"));
     let index = last.split_once('.').unwrap().1;
     assert_eq!(
-        succeeds(&beam(cluster, &format!("query ASK{{ex:a?p?o}} --database shop --at {index}"))),
+        succeeds(&home.run(&format!("query ASK{{ex:a?p?o}} --database shop --at {index}"))),
         "true\n"
     );
-    undo(cluster, &dropped);
-    assert_eq!(content(cluster, "shop"), shop);
+    undo(home, &dropped);
+    assert_eq!(content(home, "shop"), shop);
 
-    let scratch = cluster.home.path().join("scratch");
+    let scratch = home.path("scratch");
     std::fs::create_dir(&scratch).unwrap();
     fails(
-        &beam(cluster, "database copy other restored --from saved --scratch scratch"),
+        &home.run("database copy other restored --from saved --scratch scratch"),
         1,
         &["other", "shop"],
     );
-    assert_eq!(names(cluster), ["default", "shop", "staging"]);
-    succeeds(&beam(cluster, "database copy shop restored --from saved --scratch scratch"));
-    assert_eq!(content(cluster, "restored"), shop);
+    assert_eq!(names(home), ["default", "shop", "staging"]);
+    succeeds(&home.run("database copy shop restored --from saved --scratch scratch"));
+    assert_eq!(content(home, "restored"), shop);
     assert_eq!(std::fs::read_dir(scratch).unwrap().count(), 0);
 }
 
-fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(cluster: &Cluster) {
+fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(home: &Home) {
     let line = |n| {
         format!("<urn:s{n}> <urn:p> \"value {n}\" {} .\n", if n % 2 == 0 { "" } else { "<urn:g>" })
     };
-    cluster.file("many.nq", &String::from_iter((0..MANY_FACTS).map(line)));
-    succeeds(&beam(cluster, "load many.nq --batch 500 --database shop"));
+    home.write("many.nq", String::from_iter((0..MANY_FACTS).map(line)));
+    succeeds(&home.run("load many.nq --batch 500 --database shop"));
 
-    let copied = beam(cluster, "database copy shop staging --replace --yes");
-    fails(&copied, 0, &["and validated afterwards"]);
+    let copied = home.run("database copy shop staging --replace --yes");
+    says(&copied, &["and validated afterwards"]);
     let said = String::from_utf8_lossy(&copied.stderr);
     let first =
         said.split("committed at version ").nth(1).and_then(|rest| rest.split(',').next()).unwrap();
     let has_shapes = "ASK { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { ?s ?p ?o } }";
-    let guarded = cluster.beam(&["query", has_shapes, "--database", "staging", "--at", first]);
+    let guarded = home.run(&["query", has_shapes, "--database", "staging", "--at", first]);
     assert_eq!(succeeds(&guarded).trim(), "true", "a copy that is killed here leaves the shapes");
-    assert_eq!(content(cluster, "staging"), content(cluster, "shop"));
-    fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
+    assert_eq!(content(home, "staging"), content(home, "shop"));
+    fails(&home.run(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
 }
 
 fn fact(number: u32) -> [Term; 3] {

@@ -1,23 +1,12 @@
-//! Follows the manual to add, retire and replace a datacenter, while a client writes. Each machine
-//! is a folder, with three ports of loopback. There is no DNS, and no process is ever restarted.
+//! Follows the manual to add, retire and replace a datacenter, while a client writes. There is no
+//! DNS, and no process is ever restarted.
 
-use crate::cli::BEAM;
-use beam_control::telemetry::traces::plain_http;
-use beam_server::local::ports::{free_address, lasting_ports};
-use beam_testbed::output::{succeeds, text};
-use beam_testbed::{Home, Process, eventually};
-use reqwest::blocking::Client;
+use super::machines::{Machine, machines, type_blocks, write_during};
+use crate::inputs::read_source;
+use crate::processes::{Expect, Home, Server, await_log, succeeds};
+use beam_testbed::eventually;
 use rustix::process::Signal;
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
-use std::sync::Mutex;
-use std::time::Duration;
-
-const PAGE: &str = include_str!("../../../docs/operate/datacenters.md");
-
-/// The datacenters of the page, in the order of their addresses.
-const DATACENTERS: [&str; 5] = ["va", "ca", "ie", "fr", "uk"];
+use std::collections::BTreeSet;
 
 /// The cluster with which the page begins.
 const BEGINNING: &str = "```sh
@@ -31,91 +20,70 @@ scp topology.toml certs/ca.pem certs/ca-* 192.0.2.2:beam/
 scp topology.toml certs/ca.pem certs/ie-* 192.0.2.3:beam/
 ```";
 
-struct Machine {
-    /// The processes are declared first, so that they end before their folder is deleted.
-    processes: Vec<Process>,
-    home: Home,
-    nodes: SocketAddr,
-}
-
-struct Site(BTreeMap<&'static str, Machine>);
-
 #[test]
 fn datacenters_are_added_retired_and_replaced_without_a_restart() {
-    let mut site = Site::start();
-    let http = free_address().unwrap().to_string();
-    let mut gateway =
-        Process::spawn(&mut site.0["va"].home.command(&["http", "--listen", &http])).unwrap();
-    gateway.wait_until("it listens", |output| output.contains("SPARQL endpoint")).unwrap();
-    let client = plain_http().no_proxy().build().unwrap();
-
-    let (acknowledged, failed) = (Mutex::new(BTreeSet::new()), Mutex::new(Vec::new()));
-    let writes = || acknowledged.lock().unwrap().len();
-    let until_next_write = || {
-        let before = writes();
-        eventually("a write is acknowledged").sees_blocking(writes, |now| *now > before).unwrap();
-    };
-    let gateway_sees = |expected: [&str; 3]| {
-        let look = || datacenters_if_healthy(&client, &http);
-        eventually("the gateway has followed")
-            .every_ms(300)
-            .sees_blocking(look, |seen| *seen == expected)
-            .unwrap();
-    };
-    std::thread::scope(|scope| {
-        let operator = scope.spawn(|| {
-            site.follow("Add a datacenter", until_next_write);
-            site.follow("Retire a datacenter", until_next_write);
-            gateway_sees(["fr", "ie", "va"]);
-            site.machine("ie").processes.clear();
-            site.follow("Replace a datacenter", until_next_write);
-            gateway_sees(["fr", "uk", "va"]);
-        });
-        for n in (0_u64..).take_while(|_| !operator.is_finished()) {
-            match post(
-                &client,
-                &http,
-                "update",
-                format!("INSERT DATA {{ <urn:s> <urn:written> {n} }}"),
-            ) {
-                Ok(_) => drop(acknowledged.lock().unwrap().insert(n.to_string())),
-                Err(error) => failed.lock().unwrap().push(error),
-            }
-            std::thread::sleep(Duration::from_millis(100));
+    let mut machines = machines(["va", "ca", "ie", "fr", "uk"]);
+    type_blocks(&mut machines, BEGINNING, &|| {});
+    for (machine, datacenter) in machines.iter_mut().zip(["va", "ca", "ie"]) {
+        for node in ["log", "1", "2"].map(|suffix| format!("{datacenter}-{suffix}")) {
+            machine.type_line(&format!("beam node --name {node} --data {node} --certs . &"));
         }
+    }
+    machines[0].type_line("beam status");
+    let gateway = machines[0].home.gateway("");
+
+    let (acknowledged, errors) = write_during(gateway.address(), |until_next_write| {
+        follow(&mut machines, "Add a datacenter", until_next_write);
+        follow(&mut machines, "Retire a datacenter", until_next_write);
+        await_healthy(&gateway, ["fr", "ie", "va"]);
+        let [_, _, ie, ..] = &mut machines;
+        ie.processes.clear();
+        follow(&mut machines, "Replace a datacenter", until_next_write);
+        await_healthy(&gateway, ["fr", "uk", "va"]);
     });
-    assert_eq!(format!("{:?}", failed.into_inner().unwrap()), "[]", "no write fails");
+    assert!(errors.is_empty(), "writes have failed: {errors:?}");
 
     // Only nodes remain that the gateway did not know at its start. They have a quorum, and every
     // write.
-    site.machine("va").processes.clear();
-    let acknowledged = acknowledged.into_inner().unwrap();
-    post(&client, &http, "update", "INSERT DATA { <urn:s> <urn:last> 1 }".into()).unwrap();
-    let csv =
-        post(&client, &http, "query", "SELECT ?n { <urn:s> <urn:written> ?n }".into()).unwrap();
-    assert_eq!(csv.lines().skip(1).map(str::to_owned).collect::<BTreeSet<_>>(), acknowledged);
-    assert!(gateway.output().contains(
+    machines[0].processes.clear();
+    gateway.update("INSERT DATA { <urn:s> <urn:last> 1 }").expect(204);
+    let found = gateway.query("SELECT ?n { <urn:s> <urn:written> ?n }").rows();
+    assert_eq!(BTreeSet::from_iter(found.split(' ').map(str::to_owned)), acknowledged);
+    assert!(gateway.process.output().contains(
         "topology.toml is reloaded: added datacenter fr; added nodes fr-log, fr-1, fr-2"
     ));
 }
 
+/// Types every command of a section. Writes must go on after each block.
+fn follow(machines: &mut [Machine], heading: &str, until_next_write: &dyn Fn()) {
+    let page = read_source("docs/operate/datacenters.md");
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).expect(heading);
+    let last = section.rsplit("```sh\n").next().unwrap();
+    assert!(last.contains("beam status\n"), "the section ends with a check");
+    type_blocks(machines, section, until_next_write);
+}
+
+/// Waits until the status page of a gateway has these datacenters, and calls them healthy.
+fn await_healthy(gateway: &Server, datacenters: [&str; 3]) {
+    let look = || gateway.get("/api/status").reply().json();
+    let has_followed = |status: &serde_json::Value| {
+        let listed = status["datacenters"].as_array().into_iter().flatten();
+        status["health"] == "healthy" && listed.map(|entry| &entry["datacenter"]).eq(&datacenters)
+    };
+    eventually("the gateway has followed").every_ms(300).sees_blocking(look, has_followed).unwrap();
+}
+
 #[test]
 fn a_node_says_what_it_takes_over_from_its_file() {
-    let home = Home::empty(BEAM).unwrap();
-    for arguments in [&["topology", "init"][..], &["cert", "ca"], &["cert", "node"]] {
+    let home = Home::empty();
+    for arguments in ["topology init", "cert ca", "cert node"] {
         succeeds(&home.run(arguments));
     }
-    let file = home.path().join("topology.toml");
-    let original = std::fs::read_to_string(&file).unwrap();
-    let mut node =
-        Process::spawn(&mut home.command(&["node", "--name", "dc1-1", "--data", "data"])).unwrap();
-    node.wait_until("it listens", |output| output.contains("listens on")).unwrap();
+    let original = home.read("topology.toml");
+    let mut node = home.node("dc1-1", "");
 
     node.signal(Signal::HUP).unwrap();
-    node.wait_until("it has reloaded", |output| {
-        output.contains("no node or datacenter has changed")
-    })
-    .unwrap();
+    await_log(&mut node, "no node or datacenter has changed");
     let changes = [
         (
             format!("{original}[query]\nmemory_mib = 7\n"),
@@ -129,116 +97,8 @@ fn a_node_says_what_it_takes_over_from_its_file() {
         (format!("{original}[log]\npreferred = \"dc1\"\n"), "is reloaded: changed [log] preferred"),
     ];
     for (text, says) in changes {
-        std::fs::write(&file, text).unwrap();
-        node.wait_until(says, |output| output.contains(says)).unwrap();
+        home.write("topology.toml", text);
+        await_log(&mut node, says);
     }
     node.stop().unwrap();
-}
-
-impl Site {
-    fn start() -> Site {
-        let ports = lasting_ports(15).unwrap();
-        let machine = |(name, offset): (&'static str, u16)| {
-            let nodes = SocketAddr::new(ports.ip(), ports.port() + offset);
-            (name, Machine { processes: Vec::new(), home: Home::empty(BEAM).unwrap(), nodes })
-        };
-        let mut site = Site(DATACENTERS.into_iter().zip((0..).step_by(3)).map(machine).collect());
-        site.type_blocks(BEGINNING, || {});
-        for datacenter in &DATACENTERS[..3] {
-            for node in ["log", "1", "2"].map(|suffix| format!("{datacenter}-{suffix}")) {
-                site.machine(datacenter)
-                    .type_line(&format!("beam node --name {node} --data {node} --certs . &"));
-            }
-        }
-        site.machine("va").type_line("beam status");
-        site
-    }
-
-    fn machine(&mut self, name: &str) -> &mut Machine {
-        self.0.get_mut(name).expect("the page names these machines")
-    }
-
-    /// Types every command of a section. Writes must go on after each block.
-    fn follow(&mut self, heading: &str, until_next_write: impl Fn()) {
-        let section =
-            PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect(heading);
-        let last = section.rsplit("```sh\n").next().unwrap();
-        assert!(last.contains("beam status\n"), "the section ends with a check");
-        self.type_blocks(section, until_next_write);
-    }
-
-    fn type_blocks(&mut self, page: &str, after_block: impl Fn()) {
-        for block in page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()) {
-            let mut lines = block.lines();
-            let place =
-                lines.next().unwrap().strip_prefix("# On ").expect("each block names its machine");
-            for line in lines {
-                let line = self.on_loopback(line);
-                self.machine(place).type_line(&line);
-            }
-            after_block();
-        }
-    }
-
-    /// The line with the folders and ports of this test in place of the machines' addresses.
-    fn on_loopback(&self, line: &str) -> String {
-        let mut line = line.replacen("scp ", "cp ", 1);
-        for (number, machine) in (1..).zip(DATACENTERS.map(|name| &self.0[name])) {
-            line = line
-                .replace(&format!("192.0.2.{number}:beam/"), machine.home.path().to_str().unwrap());
-            line = line.replace(&format!("192.0.2.{number}"), &machine.nodes.to_string());
-        }
-        line
-    }
-}
-
-impl Machine {
-    fn type_line(&mut self, line: &str) {
-        let words: Vec<&str> = line.split(' ').collect();
-        match &words[..] {
-            ["beam", "status"] => {
-                let look = || text(&self.home.run(&["status"]));
-                let says = |status: &String| {
-                    status.contains("HEALTHY      any one datacenter may be lost now")
-                };
-                eventually("it is healthy").every_ms(300).sees_blocking(look, says).unwrap();
-            }
-            ["beam", arguments @ .., "&"] => {
-                let mut process = Process::spawn(&mut self.home.command(arguments)).unwrap();
-                process.wait_until("it listens", |output| output.contains("listens on")).unwrap();
-                self.processes.push(process);
-            }
-            ["kill", "$(jobs", "-p)"] => {
-                self.processes.drain(..).for_each(|mut process| process.stop().unwrap())
-            }
-            _ => drop(succeeds(
-                &self
-                    .home
-                    .script(&format!("beam() {{ \"$0\" \"$@\"; }}; {line}"))
-                    .output()
-                    .unwrap(),
-            )),
-        }
-    }
-}
-
-/// The datacenters on the status page of a gateway; none unless it calls the cluster healthy.
-fn datacenters_if_healthy(client: &Client, address: &str) -> Vec<String> {
-    let body = client.get(format!("http://{address}/api/status")).send().unwrap().text().unwrap();
-    let status: Value = serde_json::from_str(&body).unwrap();
-    let datacenters = status["datacenters"].as_array().filter(|_| status["health"] == "healthy");
-    datacenters
-        .into_iter()
-        .flatten()
-        .map(|entry| entry["datacenter"].as_str().unwrap().to_owned())
-        .collect()
-}
-
-/// Sends a query or an update. Returns the body of a successful response.
-fn post(client: &Client, address: &str, kind: &str, sparql: String) -> reqwest::Result<String> {
-    let request = client.post(format!("http://{address}/sparql")).body(sparql);
-    let request = request
-        .header("content-type", format!("application/sparql-{kind}"))
-        .header("accept", "text/csv");
-    request.send()?.error_for_status()?.text()
 }

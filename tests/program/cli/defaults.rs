@@ -1,13 +1,11 @@
 //! Without options, `beam serve` and its commands lose nothing, and let nobody else in.
 
-use crate::cli::BEAM;
-use crate::cli::serve::serve;
+use crate::inputs::zip;
+use crate::processes::{Home, Server, fails, succeeds, text};
 use beam_client::SHAPES_GRAPH;
-use beam_testbed::output::{fails, succeeds, text};
-use beam_testbed::{Home, Process};
 use serde_json::{Value, json};
 use std::fs;
-use std::io::{Cursor, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
@@ -18,32 +16,22 @@ const WITH_EMAIL: &str =
     r#"{"@context": {"name": "urn:name"}, "@id": "urn:ann", "name": "Ann", "email": "a@x.org"}"#;
 
 struct Served {
+    server: Server,
     home: Home,
-    address: String,
-    process: Process,
 }
 
 impl Served {
-    fn start(arguments: &[&str]) -> Served {
-        Served::in_home(Home::empty(BEAM).unwrap(), arguments)
+    fn start(arguments: &str) -> Served {
+        Served::in_home(Home::empty(), arguments)
     }
 
-    fn in_home(home: Home, arguments: &[&str]) -> Served {
-        let process = serve(&home, arguments);
-        let output = process.output();
-        let (_, url) = output.split_once("Web page: http://").unwrap();
-        Served { home, address: url.split('/').next().unwrap().to_owned(), process }
-    }
-
-    fn write(&self, name: &str, content: impl AsRef<[u8]>) {
-        let path = self.home.path().join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, content).unwrap();
+    fn in_home(home: Home, arguments: &str) -> Served {
+        Served { server: home.serve(arguments), home }
     }
 
     fn run(&self, line: &str) -> Output {
-        let line = line.replace("URL", &format!("http://{}", self.address));
-        self.home.script(&format!("\"$0\" {line}")).output().unwrap()
+        let line = line.replace("URL", &self.server.url);
+        self.home.shell(&format!("beam {line}")).output().unwrap()
     }
 
     fn json(&self, line: &str) -> Value {
@@ -56,9 +44,7 @@ impl Served {
 
     /// The cells of a query with one column.
     fn column(&self, query: &str) -> String {
-        let query = format!("PREFIX : <urn:> {query}");
-        let rows = succeeds(&self.home.run(&["query", "--format", "csv", &query]));
-        Vec::from_iter(rows.lines().skip(1)).join(" ")
+        self.home.rows(&format!("PREFIX : <urn:> {query}"))
     }
 
     fn objects(&self) -> String {
@@ -74,10 +60,10 @@ impl Served {
         let (request, headers) = head.split_once('\n').unwrap_or((head, "Accept: */*"));
         let head = format!(
             "{request} HTTP/1.0\nHost: {}\n{headers}\nContent-Length: {}\n\n",
-            self.address,
+            self.server.address(),
             body.as_ref().len()
         );
-        let mut socket = TcpStream::connect(&self.address).unwrap();
+        let mut socket = TcpStream::connect(self.server.address()).unwrap();
         socket.write_all(&[head.replace('\n', "\r\n").as_bytes(), body.as_ref()].concat()).unwrap();
         let mut response = String::new();
         socket.read_to_string(&mut response).unwrap();
@@ -93,18 +79,9 @@ fn answers(response: &str, status: u16, says: &str) {
     );
 }
 
-fn zip(members: &[(&str, &str)]) -> Vec<u8> {
-    let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, content) in members {
-        archive.start_file(*name, zip::write::SimpleFileOptions::default()).unwrap();
-        archive.write_all(content.as_bytes()).unwrap();
-    }
-    archive.finish().unwrap().into_inner()
-}
-
 #[test]
 fn a_binding_without_its_dollar_is_refused() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let ask = |more| served.http(&format!("GET /sparql?query=ASK%7B?s%20?p%20?o%7D&{more}"), "");
     answers(&ask("s=%3Curn:ann%3E"), 400, "write $s");
     answers(&ask("o=%22Ann%22"), 400, "write $o");
@@ -113,7 +90,7 @@ fn a_binding_without_its_dollar_is_refused() {
 
 #[test]
 fn the_value_of_a_flag_is_not_ignored() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.update("INSERT DATA { :a :p 'kept' }"));
     for request in [
         "PUT /db/default/data?dataset=shop",
@@ -133,7 +110,7 @@ fn the_value_of_a_flag_is_not_ignored() {
 
 #[test]
 fn shapes_alone_replace_no_data() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let shapes =
         format!("GRAPH <{SHAPES_GRAPH}> {{ [] sh:targetSubjectsOf :p ; sh:nodeKind sh:IRI }}");
     succeeds(&served.update(&format!("INSERT DATA {{ :a :p 1 {shapes} }}")));
@@ -150,13 +127,13 @@ fn shapes_alone_replace_no_data() {
 
 #[test]
 fn a_directory_may_have_xml_that_is_no_rdf() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let rdf = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
-    served.write(
+    served.home.write(
         "d/a.xml",
         format!("<r:RDF xmlns:r='{rdf}' xmlns:u='urn:'><r:Description u:p='a'/></r:RDF>"),
     );
-    served.write(
+    served.home.write(
         "d/catalog-v001.xml",
         "<?xml version='1.0'?><catalog prefer='public'><uri/></catalog>",
     );
@@ -166,7 +143,7 @@ fn a_directory_may_have_xml_that_is_no_rdf() {
 
 #[test]
 fn a_gateway_without_tokens_serves_no_proxy() {
-    let served = Served::start(&["--all-users"]);
+    let served = Served::start("--all-users");
     answers(&served.http("GET /sparql?query=ASK%7B%7D", ""), 200, "true");
     for header in ["X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "Via: 1.1 proxy"] {
         let response = served.http(&format!("GET /sparql?query=ASK%7B%7D\n{header}"), "");
@@ -184,24 +161,24 @@ fn a_gateway_without_tokens_serves_only_its_user() {
         let script = format!(
             "exec 3<>/dev/tcp/{}; printf 'GET %s HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' $0 >&3; \
              cat <&3",
-            served.address.replace(':', "/")
+            served.server.address().replace(':', "/")
         );
         let mut command = Command::new("bash");
         succeeds(&command.args(["-c", &script, path]).current_dir("/").uid(65534).output().unwrap())
     };
-    let mut served = Served::start(&[]);
+    let mut served = Served::start("");
     answers(&as_nobody(&served, "/sparql?query=ASK%7B%7D"), 403, "--all-users");
     answers(&as_nobody(&served, "/health"), 200, "ok");
 
-    served.process.stop().unwrap();
-    let served = Served::in_home(served.home, &["--all-users"]);
+    served.server.process.stop().unwrap();
+    let served = Served::in_home(served.home, "--all-users");
     answers(&as_nobody(&served, "/sparql?query=ASK%7B%7D"), 200, "true");
 }
 
 /// Each command fails before it looks a name up.
 #[test]
 fn no_token_leaves_the_machine_in_clear() {
-    let home = Home::empty(BEAM).unwrap();
+    let home = Home::empty();
     for arguments in [
         &["query", "ASK {}", "--url", "http://beam.invalid", "--token", "secret"][..],
         &["patch", "http://beam.invalid/changes", "--source-token", "secret"],
@@ -215,9 +192,9 @@ fn no_token_leaves_the_machine_in_clear() {
 
 #[test]
 fn a_command_of_the_nodes_does_not_ignore_the_database_of_the_url() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let run = |arguments: &[&str]| {
-        let url = format!("http://{}/db/shop", served.address);
+        let url = format!("http://{}/db/shop", served.server.address());
         served.home.command(arguments).env("BEAM_URL", url).output().unwrap()
     };
     for arguments in [&["export"][..], &["revert", "1", "--plan"], &["config", "list"]] {
@@ -229,7 +206,7 @@ fn a_command_of_the_nodes_does_not_ignore_the_database_of_the_url() {
 
 #[test]
 fn a_delete_under_the_union_leaves_nothing_visible() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.update("INSERT DATA { GRAPH :g { :tea :p 3 ; :q 3 } :tea :p 2 }"));
     for update in [
         "DELETE { ?s :p ?o } INSERT { ?s :p 4 } WHERE { ?s :p ?o }",
@@ -258,7 +235,7 @@ fn a_delete_under_the_union_leaves_nothing_visible() {
 
 #[test]
 fn a_tag_joins_with_values_in_any_case() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.update("INSERT DATA { :a :p 'colour'@en-GB, 'Farbe'@de }"));
     succeeds(&served.update(
         "DELETE { ?s :p ?o } WHERE { ?s :p ?o BIND(LANG(?o) AS ?t) MINUS { VALUES ?t { 'en-GB' } } }",
@@ -292,7 +269,7 @@ fn a_tag_joins_with_values_in_any_case() {
 
 #[test]
 fn no_restriction_of_an_update_is_lost() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.update("INSERT DATA { :a :p 'kept' }"));
     let form = "\ncontent-type: application/x-www-form-urlencoded";
     let rdf4j = "/repositories/default/statements";
@@ -315,11 +292,11 @@ fn no_restriction_of_an_update_is_lost() {
 
 #[test]
 fn no_part_of_an_input_is_missing_in_silence() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let fact = "<urn:a> <urn:p> <urn:o> .\n";
-    served.write("one.nt", fact);
-    served.write("some.zip", zip(&[("a.nt", fact), ("failed.nt", "")]));
-    served.write("none/notes.txt", "The job has failed.");
+    served.home.write("one.nt", fact);
+    served.home.write("some.zip", zip(&[("a.nt", fact), ("failed.nt", "")]));
+    served.home.write("none/notes.txt", "The job has failed.");
     fails(&served.run("load --replace some.zip"), 1, &["failed.nt has no facts"]);
     fails(&served.run("load --replace one.nt none"), 1, &["no RDF file in none"]);
 
@@ -328,15 +305,15 @@ fn no_part_of_an_input_is_missing_in_silence() {
     let commented = "# a licence\n".repeat(6000) + fact;
     let damaged = format!("oops\n{fact}");
     for content in [&tar[..], commented.as_bytes(), damaged.as_bytes()] {
-        served.write("d/a.nt", fact);
-        served.write("d/part-1", content);
+        served.home.write("d/a.nt", fact);
+        served.home.write("d/part-1", content);
         fails(&served.run("load --replace d"), 1, &["part-1"]);
     }
 }
 
 #[test]
 fn a_setting_without_effect_is_refused() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let set = |fact: &str| {
         served.update(&format!("INSERT DATA {{ GRAPH <urn:beam:config> {{ {fact} }} }}"))
     };
@@ -351,15 +328,15 @@ fn a_setting_without_effect_is_refused() {
         fails(&set(&format!("<urn:beam:config> {setting}")), 1, &[advice]);
     }
     fails(&set(":a <urn:beam:quota> 5"), 1, &["unless its subject is"]);
-    served.write("quota.ttl", "<urn:beam:config> <urn:beam:quota> 1000000000 .");
+    served.home.write("quota.ttl", "<urn:beam:config> <urn:beam:quota> 1000000000 .");
     fails(&served.run("load quota.ttl"), 1, &["write it into GRAPH"]);
     succeeds(&served.run("load quota.ttl --graph urn:beam:config"));
 }
 
 #[test]
 fn a_load_gives_no_standard_prefix_another_meaning() {
-    let served = Served::start(&[]);
-    served.write("a.ttl", "@prefix rdfs: <https://w3.test/> . @prefix schema: <https://schema.org/> . rdfs:a rdfs:b 1 .");
+    let served = Served::start("");
+    served.home.write("a.ttl", "@prefix rdfs: <https://w3.test/> . @prefix schema: <https://schema.org/> . rdfs:a rdfs:b 1 .");
     succeeds(&served.run("load a.ttl"));
     let settings = served.json("config list")["settings"].clone();
     assert_eq!(settings["prefix.rdfs"], Value::Null);
@@ -368,13 +345,13 @@ fn a_load_gives_no_standard_prefix_another_meaning() {
 
 #[test]
 fn a_load_leaves_out_no_rdf() {
-    let served = Served::start(&[]);
-    served.write("d/part-00000", "<urn:a> <urn:p> \"part\" .\n");
-    served.write("d/e.nt.1", "<urn:a> <urn:p> \"rotated\" .\n");
-    served.write("d/k.rj", RDF_JSON);
-    served.write("d/all.zip", zip(&[("k.rj", &RDF_JSON.replace("\"rj\"", "\"zipped\""))]));
-    served.write("d/notes.txt", "Some notes.\n");
-    served.write("d/all.rq", "PREFIX : <urn:>\nASK {}");
+    let served = Served::start("");
+    served.home.write("d/part-00000", "<urn:a> <urn:p> \"part\" .\n");
+    served.home.write("d/e.nt.1", "<urn:a> <urn:p> \"rotated\" .\n");
+    served.home.write("d/k.rj", RDF_JSON);
+    served.home.write("d/all.zip", zip(&[("k.rj", &RDF_JSON.replace("\"rj\"", "\"zipped\""))]));
+    served.home.write("d/notes.txt", "Some notes.\n");
+    served.home.write("d/all.rq", "PREFIX : <urn:>\nASK {}");
     succeeds(&served.run("load d"));
     assert_eq!(served.objects(), "part rj rotated zipped");
 
@@ -384,11 +361,11 @@ fn a_load_leaves_out_no_rdf() {
         ("talis.json", RDF_JSON, "RDF/JSON"),
         ("a.nt.bak", "<urn:a> <urn:p> \"old\" .\n", "an old copy"),
     ] {
-        served.write(&format!("d/{name}"), content);
+        served.home.write(&format!("d/{name}"), content);
         fails(&served.run("load --replace d"), 1, &[name, why]);
-        fs::remove_file(served.home.path().join("d").join(name)).unwrap();
+        fs::remove_file(served.home.path("d").join(name)).unwrap();
     }
-    served.write("d/failed.nt", "");
+    served.home.write("d/failed.nt", "");
     fails(&served.run("load --replace d"), 1, &["failed.nt has no facts", "--allow-empty"]);
 
     let archive = zip(&[("a.nt", "<urn:a> <urn:p> \"new\" .\n"), ("b.xml", TRIX)]);
@@ -399,8 +376,8 @@ fn a_load_leaves_out_no_rdf() {
 
 #[test]
 fn each_route_names_the_keys_that_it_has_dropped() {
-    let served = Served::start(&[]);
-    served.write("ann.jsonld", WITH_EMAIL);
+    let served = Served::start("");
+    served.home.write("ann.jsonld", WITH_EMAIL);
     for line in ["load ann.jsonld", "load ann.jsonld --url URL"] {
         assert_eq!(served.json(line)["ignored_keys"], json!(["email"]));
     }
@@ -412,9 +389,9 @@ fn each_route_names_the_keys_that_it_has_dropped() {
 
 #[test]
 fn a_repeated_load_doubles_no_blank_node() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let order = "<urn:o> <urn:line> [ <urn:amount> 5 ], _:b . _:b <urn:amount> 2 .";
-    served.write("b.ttl", order);
+    served.home.write("b.ttl", order);
     for line in ["load b.ttl", "load b.ttl --url URL", "load - < b.ttl", "load - --url URL < b.ttl"]
     {
         succeeds(&served.run(line));
@@ -442,11 +419,11 @@ fn a_repeated_load_doubles_no_blank_node() {
 
 #[test]
 fn a_corrected_file_is_loaded_once() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let write = |lines: &[(usize, &str)]| {
         let mut all = Vec::from_iter((0..60).map(|n| format!("_:b{n} <urn:amount> 1 .")));
         lines.iter().for_each(|(number, line)| all[*number] = (*line).to_owned());
-        served.write("b.ttl", all.join("\n"));
+        served.home.write("b.ttl", all.join("\n"));
     };
     write(&[(50, "_:b50 <urn:amount> one .")]);
     fails(&served.run("load b.ttl --batch 10"), 1, &["b.ttl:51"]);
@@ -461,9 +438,9 @@ fn a_corrected_file_is_loaded_once() {
     fails(&served.run("load --batch 10 --format ttl - < b.ttl"), 1, &["undoing load-"]);
     assert_eq!(served.sum(), "61");
 
-    served.write("n.nt", "<urn:a> <urn:p> \"old\" .\n<urn:a> <urn:p> \"b\" .\ninvalid\n");
+    served.home.write("n.nt", "<urn:a> <urn:p> \"old\" .\n<urn:a> <urn:p> \"b\" .\ninvalid\n");
     fails(&served.run("load n.nt --batch 1"), 1, &["n.nt:3"]);
-    served.write("n.nt", "<urn:a> <urn:p> \"new\" .\n<urn:a> <urn:p> \"b\" .\n");
+    served.home.write("n.nt", "<urn:a> <urn:p> \"new\" .\n<urn:a> <urn:p> \"b\" .\n");
     fails(
         &served.run("load n.nt --batch 1"),
         1,
@@ -474,13 +451,13 @@ fn a_corrected_file_is_loaded_once() {
 
 #[test]
 fn another_command_does_not_load_a_corrected_file_beside_its_old_part() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let lines = String::from_iter((0..50).map(|n| format!("_:b{n} <urn:amount> 1 .\n")));
-    served.write("b.ttl", format!("{lines}_:c <urn:amount> one ."));
-    served.write("a.ttl", "<urn:a> <urn:p> 1 .");
+    served.home.write("b.ttl", format!("{lines}_:c <urn:amount> one ."));
+    served.home.write("a.ttl", "<urn:a> <urn:p> 1 .");
     let failed = text(&served.run("load b.ttl --batch 10"));
     let load = failed.split_whitespace().find(|word| word.starts_with("load-")).unwrap();
-    served.write("b.ttl", format!("{lines}_:c <urn:amount> 1 ."));
+    served.home.write("b.ttl", format!("{lines}_:c <urn:amount> 1 ."));
 
     let others = ["load b.ttl --url URL", "load a.ttl b.ttl"];
     for line in others {
@@ -496,9 +473,9 @@ fn another_command_does_not_load_a_corrected_file_beside_its_old_part() {
 
 #[test]
 fn the_revert_of_a_load_keeps_the_facts_of_a_later_one() {
-    let served = Served::start(&[]);
-    served.write("1.nt", "<urn:a> <urn:p> \"both\" .\n<urn:b> <urn:p> \"first\" .\n");
-    served.write("2.nt", "<urn:a> <urn:p> \"both\" .\n");
+    let served = Served::start("");
+    served.home.write("1.nt", "<urn:a> <urn:p> \"both\" .\n<urn:b> <urn:p> \"first\" .\n");
+    served.home.write("2.nt", "<urn:a> <urn:p> \"both\" .\n");
     let first = served.json("load 1.nt")["load"].as_str().unwrap().to_owned();
     succeeds(&served.run("load 2.nt"));
 
@@ -510,7 +487,7 @@ fn the_revert_of_a_load_keeps_the_facts_of_a_later_one() {
 
 #[test]
 fn an_export_restores_the_shapes() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     let shape = "[] sh:targetSubjectsOf :p ; sh:property [ sh:path :p ; sh:maxCount 1 ]";
     succeeds(
         &served.update(&format!("INSERT DATA {{ :a :p 1 GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}")),
@@ -530,7 +507,7 @@ fn an_export_restores_the_shapes() {
 
 #[test]
 fn a_feed_continues_only_with_its_graphs() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.update("INSERT DATA { GRAPH :a { :s :p 1 } GRAPH :b { :s :p 2 } }"));
     let place_of = |response: &str| {
         let (_, rest) = response.split_once("beam-place: ").unwrap();
@@ -553,10 +530,10 @@ fn a_feed_continues_only_with_its_graphs() {
 
 #[test]
 fn the_history_of_one_graph_names_no_file_of_another() {
-    let served = Served::start(&[]);
-    served.write("open.nq", "<urn:s> <urn:p> \"1\" <urn:open> .\n");
-    served.write("secret.nq", "<urn:s> <urn:p> \"2\" <urn:secret> .\n");
-    served.write("own.nq", "<urn:s> <urn:p> \"3\" <urn:open> .\n");
+    let served = Served::start("");
+    served.home.write("open.nq", "<urn:s> <urn:p> \"1\" <urn:open> .\n");
+    served.home.write("secret.nq", "<urn:s> <urn:p> \"2\" <urn:secret> .\n");
+    served.home.write("own.nq", "<urn:s> <urn:p> \"3\" <urn:open> .\n");
     for line in ["load open.nq secret.nq", "load secret.nq open.nq --url URL", "load own.nq"] {
         succeeds(&served.update("DROP ALL"));
         succeeds(&served.run(line));
@@ -568,19 +545,19 @@ fn the_history_of_one_graph_names_no_file_of_another() {
 
 #[test]
 fn a_served_file_counts_as_loaded_only_with_its_own_content_and_graph() {
-    let home = Home::empty(BEAM).unwrap();
-    fs::write(home.path().join("a.ttl"), "<urn:a> <urn:p> 1 .").unwrap();
-    fs::write(home.path().join("b.ttl"), "<urn:b> <urn:p> 22 .").unwrap();
-    serve(&home, &["a.ttl", "b.ttl"]).stop().unwrap();
+    let home = Home::empty();
+    home.write("a.ttl", "<urn:a> <urn:p> 1 .");
+    home.write("b.ttl", "<urn:b> <urn:p> 22 .");
+    home.serve("a.ttl b.ttl").process.stop().unwrap();
 
-    fails(&home.run(&["serve", "a.ttl", "--graph", "urn:g"]), 1, &["another --graph"]);
-    fs::copy(home.path().join("b.ttl"), home.path().join("a.ttl")).unwrap();
-    fails(&home.run(&["serve", "a.ttl"]), 1, &["a.ttl has changed"]);
+    fails(&home.run("serve a.ttl --graph urn:g"), 1, &["another --graph"]);
+    fs::copy(home.path("b.ttl"), home.path("a.ttl")).unwrap();
+    fails(&home.run("serve a.ttl"), 1, &["a.ttl has changed"]);
 }
 
 #[test]
 fn no_certificate_keeps_rights_that_its_name_has_lost() {
-    let served = Served::start(&[]);
+    let served = Served::start("");
     succeeds(&served.run("cert client eve --role admin"));
     fails(&served.run("cert client eve --role reader"), 1, &["beam cert revoke eve"]);
     succeeds(&served.run("cert revoke eve"));
@@ -589,15 +566,15 @@ fn no_certificate_keeps_rights_that_its_name_has_lost() {
 
 #[test]
 fn a_restart_publishes_no_more_and_serves_nothing_old() {
-    let home = Home::empty(BEAM).unwrap();
-    succeeds(&home.run(&["token", "create", "ann", "--tokens", "own.json"]));
-    let file = home.path().join("a.ttl");
+    let home = Home::empty();
+    succeeds(&home.run("token create ann --tokens own.json"));
+    let file = home.path("a.ttl");
     fs::write(&file, "<urn:a> <urn:p> 1 .").unwrap();
-    serve(&home, &["a.ttl", "--tokens", "own.json"]).stop().unwrap();
-    fails(&home.run(&["serve", "--public"]), 1, &["own.json"]);
+    home.serve("a.ttl --tokens own.json").process.stop().unwrap();
+    fails(&home.run("serve --public"), 1, &["own.json"]);
 
     let modified = file.metadata().unwrap().modified().unwrap();
     fs::write(&file, "<urn:a> <urn:p> 2 .").unwrap();
     fs::File::open(&file).unwrap().set_modified(modified).unwrap();
-    fails(&home.run(&["serve", "a.ttl", "--tokens", "own.json"]), 1, &["a.ttl has changed"]);
+    fails(&home.run("serve a.ttl --tokens own.json"), 1, &["a.ttl has changed"]);
 }

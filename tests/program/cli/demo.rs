@@ -1,26 +1,25 @@
 //! The demo.
 
-use crate::cli::BEAM;
-use beam_testbed::output::{fails, succeeds};
-use beam_testbed::{Home, Process};
+use crate::processes::{Home, await_exit, await_log, fails, succeeds};
+use beam_testbed::Process;
 use rustix::process::Signal;
 use std::path::PathBuf;
 
 /// A folder for commands, whose `tmp` is their temporary directory.
 fn home() -> Home {
-    let home = Home::empty(BEAM).unwrap();
-    std::fs::create_dir(home.path().join("tmp")).unwrap();
+    let home = Home::empty();
+    std::fs::create_dir(home.path("tmp")).unwrap();
     home
 }
 
 fn start(home: &Home, arguments: &str) -> Process {
-    let mut command = home
-        .script(&format!("exec \"$0\" demo --wan none --output json {arguments} > report.json"));
-    Process::spawn(command.env("TMPDIR", home.path().join("tmp"))).unwrap()
+    let mut command =
+        home.shell(&format!("exec beam demo --wan none --output json {arguments} > report.json"));
+    Process::spawn(command.env("TMPDIR", home.path("tmp"))).unwrap()
 }
 
 fn temporary(home: &Home) -> Vec<PathBuf> {
-    std::fs::read_dir(home.path().join("tmp")).unwrap().map(|entry| entry.unwrap().path()).collect()
+    std::fs::read_dir(home.path("tmp")).unwrap().map(|entry| entry.unwrap().path()).collect()
 }
 
 #[test]
@@ -28,10 +27,10 @@ fn the_demo_shows_its_answer_and_leaves_only_the_data_of_the_file() {
     let home = home();
     let file = "@prefix zoo: <http://zoo.example/> . zoo:tom zoo:chases zoo:jerry . zoo:cats { \
                 zoo:tom zoo:age 3 }";
-    std::fs::write(home.path().join("zoo.trig"), file).unwrap();
+    home.write("zoo.trig", file);
     let mut demo = start(&home, "zoo.trig --keep --no-http");
     for step in ["Lose a whole datacenter", "Bring it back", "Ctrl-C stops it"] {
-        demo.wait_until(step, |output| output.contains(step)).unwrap();
+        await_log(&mut demo, step);
     }
     let tour = demo.output();
     assert!(
@@ -47,11 +46,11 @@ fn the_demo_shows_its_answer_and_leaves_only_the_data_of_the_file() {
         succeeds(&home.run(&["query", "--topology", topology, all])),
         "?p\nzoo:age\nzoo:chases\n"
     );
-    home.run_until_success(&["status", "--topology", topology]).unwrap();
+    home.run_until_success(&["status", "--topology", topology]);
 
     demo.stop().unwrap();
     assert_eq!(temporary(&home), [""; 0].map(PathBuf::from));
-    let report = std::fs::read_to_string(home.path().join("report.json")).unwrap();
+    let report = home.read("report.json");
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     let keys = "version wan facts_loaded load_seconds datacenter_lost writes_acked writes_lost \
                 writes_failed write_gap_ms queries_ok queries_failed hedges requests seconds";
@@ -66,20 +65,17 @@ fn the_demo_shows_its_answer_and_leaves_only_the_data_of_the_file() {
 #[test]
 fn a_demo_that_ends_early_leaves_no_files() {
     let home = home();
-    fails(&home.run(&["demo", "--json", "nowhere.ttl"]), 1, &["nowhere.ttl", "No such file"]);
+    fails(&home.run("demo --json nowhere.ttl"), 1, &["nowhere.ttl", "No such file"]);
     let mut demo = start(&home, "");
-    demo.wait_until("it starts its nodes", |output| output.contains("nodes start")).unwrap();
+    await_log(&mut demo, "nodes start");
     demo.signal(Signal::INT).unwrap();
-    let ended = beam_testbed::eventually("it ends")
-        .sees_blocking(|| demo.exit_status(), Option::is_some)
-        .unwrap();
-    assert_eq!(ended.and_then(|status| status.code()), Some(130), "{demo}");
+    assert_eq!(await_exit(&mut demo).code(), Some(130), "{demo}");
     assert_eq!(temporary(&home), [""; 0].map(PathBuf::from));
 }
 
 #[test]
 fn three_disasters_lose_nothing() {
-    let output = home().run(&["demo", "--disasters", "--wan", "none", "--json"]);
+    let output = home().run("demo --disasters --wan none --json");
     let report: serde_json::Value = serde_json::from_str(&succeeds(&output)).unwrap();
     let warnings = String::from_utf8_lossy(&output.stderr);
     assert!(
@@ -99,7 +95,7 @@ fn three_disasters_lose_nothing() {
 
 #[test]
 fn a_spare_replaces_a_voter() {
-    let output = home().run(&["demo", "--spare", "--wan", "none"]);
+    let output = home().run("demo --spare --wan none");
     let tour = succeeds(&output);
     let words = [
         "replace voter log-va by spare spare-va",
@@ -110,7 +106,7 @@ fn a_spare_replaces_a_voter() {
 
 #[test]
 fn reads_are_timed_before_and_after_they_become_local() {
-    let output = home().run(&["demo", "--reads", "--wan", "none", "--json"]);
+    let output = home().run("demo --reads --wan none --json");
     let report: serde_json::Value = serde_json::from_str(&succeeds(&output)).unwrap();
 
     let calls = report["calls"].as_array().unwrap();

@@ -1,7 +1,6 @@
 //! Parquet exports, as DuckDB reads them. `.ci/install` installs it.
 
-use crate::cli::Cluster;
-use beam_testbed::output::{fails, succeeds};
+use crate::processes::{Home, fails, says, succeeds};
 use beam_testbed::skip;
 use serde_json::{Value, json};
 
@@ -11,11 +10,11 @@ const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
 const LONG_TEXTS: usize = 2200;
 
 /// The rows of a query that DuckDB runs in the cluster's directory.
-fn duckdb(cluster: &Cluster, sql: &str) -> Value {
+fn duckdb(home: &Home, sql: &str) -> Value {
     // A slow query would print a progress bar.
     let script = "import duckdb, json, sys; duckdb.sql('SET enable_progress_bar = false'); \
                   print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))";
-    let output = cluster.home.command_of(python(), &["-c", script, sql]).output().unwrap();
+    let output = home.program(&python()).args(["-c", script, sql]).output().unwrap();
     serde_json::from_str(&succeeds(&output)).unwrap()
 }
 
@@ -30,12 +29,10 @@ fn duckdb_reads_each_kind_of_term() {
     if !has_duckdb.is_ok_and(|output| output.status.success()) {
         return skip("DuckDB", "it is not installed: see tests/clients/install.sh");
     }
-    let cluster = Cluster::start();
-    succeeds(&cluster.beam(&["export", "empty.parquet"]));
-    assert_eq!(
-        duckdb(&cluster, "SELECT count(number) FROM 'empty.parquet/*.parquet'"),
-        json!([[0]])
-    );
+    let home = Home::small();
+    let _cluster = home.dev();
+    succeeds(&home.run("export empty.parquet"));
+    assert_eq!(duckdb(&home, "SELECT count(number) FROM 'empty.parquet/*.parquet'"), json!([[0]]));
 
     let padding = "x".repeat(16_000);
     let long = String::from_iter(
@@ -46,9 +43,9 @@ fn duckdb_reads_each_kind_of_term() {
             <urn:6> "1e3"^^<{XSD}float> ; <urn:7> "300"^^<{XSD}byte> ; <urn:8> <<( <urn:a> <urn:b> "c" )>> ; <urn:9> "" .
         <urn:g> {{ <urn:s> <urn:knows> [ <urn:age> 1.5 ] }}"#
     );
-    cluster.file("facts.trig", &(long + &kinds));
-    succeeds(&cluster.beam(&["load", "facts.trig"]));
-    fails(&cluster.beam(&["export", "--format", "parquet", "facts"]), 0, &["2,211 facts"]);
+    home.write("facts.trig", long + &kinds);
+    succeeds(&home.run("load facts.trig"));
+    says(&home.run("export --format parquet facts"), &["2,211 facts"]);
 
     let objects =
         "SELECT graph, kind, text, datatype, language, direction, number FROM 'facts/*.parquet'
@@ -64,18 +61,14 @@ fn duckdb_reads_each_kind_of_term() {
         [null, "triple", "<<( <urn:a> <urn:b> \"c\" )>>", null, null, null, null],
         [null, "literal", "", format!("{XSD}string"), null, null, null],
     ]);
-    assert_eq!(duckdb(&cluster, objects), expected);
+    assert_eq!(duckdb(&home, objects), expected);
     let joined = "SELECT a.graph, a.kind, b.number FROM 'facts/*.parquet' a JOIN \
                   'facts/*.parquet' b ON a.text = b.subject";
-    assert_eq!(duckdb(&cluster, joined), json!([["urn:g", "blank", 1.5]]));
+    assert_eq!(duckdb(&home, joined), json!([["urn:g", "blank", 1.5]]));
     let long = "SELECT count(*), count(DISTINCT text) FROM 'facts/*.parquet' WHERE subject[5:] || \
                 'x' = text[:len(subject) - 3]";
-    assert_eq!(duckdb(&cluster, long), json!([[LONG_TEXTS, LONG_TEXTS]]));
+    assert_eq!(duckdb(&home, long), json!([[LONG_TEXTS, LONG_TEXTS]]));
 
-    fails(
-        &cluster.beam(&["export", "--format", "parquet", "facts"]),
-        1,
-        &["facts", "exists already"],
-    );
-    fails(&cluster.beam(&["export", "--format", "parquet"]), 1, &["a directory of files"]);
+    fails(&home.run("export --format parquet facts"), 1, &["facts", "exists already"]);
+    fails(&home.run("export --format parquet"), 1, &["a directory of files"]);
 }

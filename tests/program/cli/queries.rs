@@ -1,8 +1,6 @@
 //! Queries and updates on the command line and in the shell.
 
-use crate::cli::{BEAM, Cluster};
-use beam_testbed::Home;
-use beam_testbed::output::{fails, succeeds, text};
+use crate::processes::{Home, fails, says, succeeds, text};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Output, Stdio};
@@ -11,41 +9,38 @@ use std::process::{Command, Output, Stdio};
 /// written.
 #[test]
 fn people_read_and_write_short_names() {
-    let cluster = Cluster::start();
-    succeeds(&cluster.beam(&[
+    let home = Home::small();
+    let _cluster = home.dev();
+    succeeds(&home.run(&[
         "update",
         "INSERT DATA { <urn:ada> foaf:name \"Ada\"@en ; foaf:age 42 ; a foaf:Person }",
     ]));
-    let table = succeeds(&cluster.beam(&["query", "SELECT ?p ?o { <urn:ada> ?p ?o } ORDER BY ?p"]));
+    let table = succeeds(&home.run(&["query", "SELECT ?p ?o { <urn:ada> ?p ?o } ORDER BY ?p"]));
     assert_eq!(table, "?p         ?o\nrdf:type   foaf:Person\nfoaf:age   42\nfoaf:name  Ada@en\n");
-    let tsv = succeeds(&cluster.beam(&[
-        "query",
-        "SELECT ?o { <urn:ada> foaf:name ?o }",
-        "--format",
-        "tsv",
-    ]));
+    let tsv =
+        succeeds(&home.run(&["query", "SELECT ?o { <urn:ada> foaf:name ?o }", "--format", "tsv"]));
     assert_eq!(tsv, "?o\n\"Ada\"@en\n", "other formats are for programs");
-    let output = cluster.beam(&["query", "SELECT ?o { <urn:ada> foaf:name ?o ; ex:age ?a }"]);
+    let output = home.run(&["query", "SELECT ?o { <urn:ada> foaf:name ?o ; ex:age ?a }"]);
     fails(&output, 1, &["beam: line 1, column 38: the prefix `ex:` is not declared"]);
-    cluster.file("windows.rq", "\u{FEFF}ASK {\r\n\u{A0} <urn:ada> a foaf:Person }\r\n");
-    assert_eq!(succeeds(&cluster.beam(&["query", "@windows.rq"])), "true\n");
+    home.write("windows.rq", "\u{FEFF}ASK {\r\n\u{A0} <urn:ada> a foaf:Person }\r\n");
+    assert_eq!(succeeds(&home.run("query @windows.rq")), "true\n");
 
-    succeeds(&cluster.beam(&["update", "CLEAR DEFAULT"]));
-    cluster.file("my zoo.trig", ZOO);
-    succeeds(&cluster.beam(&["load", "my zoo.trig"]));
-    prefixes_of_loaded_files_need_no_declaration(&cluster);
-    an_empty_result_says_where_the_facts_are(&cluster);
-    the_shell_loads_lists_and_explains(&cluster);
-    the_prompt_continues_statements_and_completes_names(&cluster);
+    succeeds(&home.run(&["update", "CLEAR DEFAULT"]));
+    home.write("my zoo.trig", ZOO);
+    succeeds(&home.run(&["load", "my zoo.trig"]));
+    prefixes_of_loaded_files_need_no_declaration(&home);
+    an_empty_result_says_where_the_facts_are(&home);
+    the_shell_loads_lists_and_explains(&home);
+    the_prompt_continues_statements_and_completes_names(&home);
 }
 
 /// Facts in two named graphs. Its `schema:` is not the common one.
 const ZOO: &str = "@prefix zoo: <http://zoo.example/> . @prefix schema: <https://schema.org/> .
     zoo:cats { zoo:tom a schema:Cat ; zoo:chases zoo:jerry } zoo:mice { zoo:jerry zoo:chases zoo:cheese }";
 
-fn prefixes_of_loaded_files_need_no_declaration(cluster: &Cluster) {
+fn prefixes_of_loaded_files_need_no_declaration(home: &Home) {
     let query = |text: &str, options: &[&str]| {
-        cluster.beam(&[&["query", "--union-default-graph", text], options].concat())
+        home.run(&[&["query", "--union-default-graph", text], options].concat())
     };
     assert_eq!(succeeds(&query("SELECT ?s { ?s a schema:Cat }", &[])), "?s\nzoo:tom\n");
     assert_eq!(
@@ -72,9 +67,9 @@ fn prefixes_of_loaded_files_need_no_declaration(cluster: &Cluster) {
     );
 }
 
-fn an_empty_result_says_where_the_facts_are(cluster: &Cluster) {
+fn an_empty_result_says_where_the_facts_are(home: &Home) {
     let stderr = |arguments: &[&str]| {
-        let output = cluster.beam(arguments);
+        let output = home.run(arguments);
         assert!(!succeeds(&output).contains("default graph"), "a hint is no data");
         String::from_utf8(output.stderr).unwrap()
     };
@@ -95,32 +90,32 @@ fn an_empty_result_says_where_the_facts_are(cluster: &Cluster) {
 
     let relation = ["query", "ASK { GRAPH ?g { ?a geo:sfWithin/a ?b } }"];
     assert!(stderr(&relation).contains("beam config set spatial-relations true"));
-    succeeds(&cluster.beam(&["config", "set", "spatial-relations", "true"]));
+    succeeds(&home.run("config set spatial-relations true"));
     assert_eq!(stderr(&relation), "");
 
     let delete = "DELETE WHERE { zoo:tom ?p ?o }";
     let said = stderr(&["update", delete]);
     assert!(said.contains(hint) && said.contains("To delete from a named graph"), "{said}");
-    let under_union = cluster.beam(&["update", "--union-default-graph", delete]);
+    let under_union = home.run(&["update", "--union-default-graph", delete]);
     fails(&under_union, 1, &["<http://zoo.example/cats>", "Nothing was changed"]);
     let flee =
         "INSERT { GRAPH zoo:mice { ?b zoo:flees ?a } } WHERE { ?a a schema:Cat ; zoo:chases ?b }";
     assert!(stderr(&["update", flee]).contains(hint));
     assert!(
-        succeeds(&cluster.beam(&["update", "--union-default-graph=true", flee]))
+        succeeds(&home.run(&["update", "--union-default-graph=true", flee]))
             .contains("1 fact inserted")
     );
 
-    succeeds(&cluster.beam(&["config", "set", "union-default-graph", "true"]));
-    assert_eq!(succeeds(&cluster.beam(&["query", "ASK { ?s ?p ?o }"])), "true\n");
+    succeeds(&home.run("config set union-default-graph true"));
+    assert_eq!(succeeds(&home.run(&["query", "ASK { ?s ?p ?o }"])), "true\n");
     assert_eq!(
-        succeeds(&cluster.beam(&["query", "--union-default-graph=false", "ASK { ?s ?p ?o }"])),
+        succeeds(&home.run(&["query", "--union-default-graph=false", "ASK { ?s ?p ?o }"])),
         "false\n"
     );
 }
 
-fn the_shell_loads_lists_and_explains(cluster: &Cluster) {
-    cluster.file(
+fn the_shell_loads_lists_and_explains(home: &Home) {
+    home.write(
         "my farm.ttl",
         "@prefix farm: <http://farm.example/> . farm:rex farm:guards farm:hens .",
     );
@@ -129,16 +124,15 @@ fn the_shell_loads_lists_and_explains(cluster: &Cluster) {
     let graphs = "?graph         ?facts\ndefault graph  0\nfarm:dogs      1\nzoo:cats       \
                   2\nzoo:mice       2\n";
     let rest = "union is on, by the setting of the database\n?o\nfarm:hens\n";
-    assert_eq!(succeeds(&run_shell(cluster, script, &[])), format!("{graphs}{rest}"));
+    assert_eq!(succeeds(&run_shell(home, script, &[])), format!("{graphs}{rest}"));
 
     let output = run_shell(
-        cluster,
+        home,
         "ASK { ?s farm:guards ?o }\n.explain\n.analyze ASK {\n?s zoo:flees ?o }",
         &["--union-default-graph=false"],
     );
-    fails(
+    says(
         &output,
-        0,
         &[
             "false\n",
             ".union on",
@@ -148,20 +142,18 @@ fn the_shell_loads_lists_and_explains(cluster: &Cluster) {
             "?s zoo:flees ?o",
         ],
     );
-    fails(&run_shell(cluster, ".explain ASK { zoo:tom }", &[]), 1, &["line 1, column 24: "]);
-    fails(&run_shell(cluster, ".explain", &[]), 1, &["there is no query yet"]);
-    fails(&run_shell(cluster, ".load nowhere.ttl", &[]), 1, &["nowhere.ttl", "No such file"]);
+    fails(&run_shell(home, ".explain ASK { zoo:tom }", &[]), 1, &["line 1, column 24: "]);
+    fails(&run_shell(home, ".explain", &[]), 1, &["there is no query yet"]);
+    fails(&run_shell(home, ".load nowhere.ttl", &[]), 1, &["nowhere.ttl", "No such file"]);
 }
 
 /// All keys arrive at once, as they do when text is pasted.
-fn the_prompt_continues_statements_and_completes_names(cluster: &Cluster) {
+fn the_prompt_continues_statements_and_completes_names(home: &Home) {
     let version = Command::new("script").arg("--version").output();
     if !version.is_ok_and(|version| text(&version).contains("util-linux")) {
         return beam_testbed::skip("the shell in a terminal", "it needs `script` of util-linux");
     }
-    let mut command = cluster
-        .home
-        .script(r#"BEAM="$0" TERM=xterm exec timeout 60 script -qec '"$BEAM" shell' /dev/null"#);
+    let mut command = home.shell("TERM=xterm exec timeout 60 script -qec 'beam shell' /dev/null");
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut screen = BufReader::new(child.stdout.take().unwrap());
     screen.skip_until(b'>').unwrap();
@@ -172,8 +164,8 @@ fn the_prompt_continues_statements_and_completes_names(cluster: &Cluster) {
     assert!(screen.contains(" ...> ") && screen.contains("zoo:jerry\r\n1 row"), "{screen}");
 }
 
-fn run_shell(cluster: &Cluster, script: &str, options: &[&str]) -> Output {
-    let mut command = cluster.home.command(&["shell"]);
+fn run_shell(home: &Home, script: &str, options: &[&str]) -> Output {
+    let mut command = home.command("shell");
     command.args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     child.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
@@ -182,16 +174,17 @@ fn run_shell(cluster: &Cluster, script: &str, options: &[&str]) -> Output {
 
 #[test]
 fn queries_are_explained_limited_listed_and_cancelled() {
-    let cluster = Cluster::start();
+    let home = Home::replicated();
+    let _cluster = home.dev();
     let facts: String = (0..100).map(|i| format!("<urn:{i}> rdf:value {i} . ")).collect();
-    succeeds(&cluster.beam(&["update", &format!("INSERT DATA {{ {facts} }}")]));
+    succeeds(&home.run(&["update", &format!("INSERT DATA {{ {facts} }}")]));
     let json = |arguments: &[&str]| {
-        serde_json::from_str::<serde_json::Value>(&succeeds(&cluster.beam(arguments))).unwrap()
+        serde_json::from_str::<serde_json::Value>(&succeeds(&home.run(arguments))).unwrap()
     };
     let query = "SELECT * { ?s rdf:value ?n FILTER(?n < 7) }";
-    assert!(succeeds(&cluster.beam(&["query", "--explain", query])).contains("?s rdf:value ?n"));
+    assert!(succeeds(&home.run(&["query", "--explain", query])).contains("?s rdf:value ?n"));
     let spaced = "ASK { ?s ?p ?o FILTER(CONTAINS(?o, 'a   b')) }";
-    assert!(succeeds(&cluster.beam(&["query", "--explain", spaced])).contains("a   b"));
+    assert!(succeeds(&home.run(&["query", "--explain", spaced])).contains("a   b"));
     assert_eq!(json(&["query", "--analyze", "--format", "json", query])["plan"]["rows"], 7);
 
     let endless = |aggregate| {
@@ -204,7 +197,7 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     let sum = "SUM(?b + ?d + ?f + ?h + ?j + ?l)";
     let listed = || json(&["status", "--queries", "--output", "json"])["queries"][0].take();
     let running = || {
-        let mut command = cluster.home.command(&["query", &endless(sum)]);
+        let mut command = home.command(&["query", &endless(sum)]);
         let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut listed =
             std::iter::repeat_with(listed).take_while(|_| process.try_wait().unwrap().is_none());
@@ -215,7 +208,7 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     };
     // However a command ends, nothing of it goes on: a slow query is sent to several api nodes.
     fails(
-        &cluster.beam(&["query", "--memory-mib", "1", &endless("GROUP_CONCAT(?a)")]),
+        &home.run(&["query", "--memory-mib", "1", &endless("GROUP_CONCAT(?a)")]),
         1,
         &["more than 1 MiB"],
     );
@@ -225,7 +218,7 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     drop(reader);
     let rows =
         ["query", "--format", "tsv", "SELECT * { ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h }"];
-    let unread = cluster.home.command(&rows).stdout(writer).output().unwrap();
+    let unread = home.command(&rows).stdout(writer).output().unwrap();
     assert_eq!((unread.status.code(), text(&unread)), (Some(141), String::new()));
     assert_ne!(listed()["state"], "running");
 
@@ -239,17 +232,17 @@ fn queries_are_explained_limited_listed_and_cancelled() {
 
     let (process, found) = running();
     let cancel = ["cancel", found["id"].as_str().unwrap()];
-    succeeds(&cluster.beam(&cancel));
+    succeeds(&home.run(&cancel));
     fails(&process.wait_with_output().unwrap(), 1, &["cancelled"]);
     assert_ne!(listed()["state"], "running");
-    fails(&cluster.beam(&cancel), 1, &["no query", "beam status --queries"]);
+    fails(&home.run(&cancel), 1, &["no query", "beam status --queries"]);
 }
 
 #[test]
 fn queries_can_be_read_from_stdin_and_files() {
-    let home = Home::empty(BEAM).unwrap();
+    let home = Home::empty();
     let mut child = home
-        .command(&["query", "-"])
+        .command("query -")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -258,18 +251,19 @@ fn queries_can_be_read_from_stdin_and_files() {
     child.stdin.take().unwrap().write_all(b"ASK {}").unwrap();
     let output = child.wait_with_output().unwrap();
     fails(&output, 1, &["topology.toml", "--topology"]);
-    let output = home.run(&["query", "@missing.rq"]);
+    let output = home.run("query @missing.rq");
     fails(&output, 1, &["missing.rq"]);
-    std::fs::write(home.path().join("all.rq"), "ASK {}").unwrap();
-    let output = home.run(&["query", "all.rq"]);
+    home.write("all.rq", "ASK {}");
+    let output = home.run("query all.rq");
     fails(&output, 1, &["is the name of a file", "@all.rq"]);
 }
 
 /// The shell reads a pipe without a prompt, keeps prefixes, and ends at the first error.
 #[test]
 fn the_shell_reads_statements_from_a_pipe() {
-    let cluster = Cluster::start();
-    let shell = |script: &str, options: &[&str]| run_shell(&cluster, script, options);
+    let home = Home::small();
+    let _cluster = home.dev();
+    let shell = |script: &str, options: &[&str]| run_shell(&home, script, options);
     let script = "\u{feff}PREFIX ex: <urn:example:>\r\n\r\nINSERT DATA { ex:a ex:p 1 } \
                   ;\r\nINSERT DATA {\n  ex:b ex:p 2 ;\n\n  ex:q 3\n};\n.format tsv\nSELECT ?o { \
                   ?s ex:p ?o }\nORDER BY ?o\n\nCONSTRUCT WHERE { ex:a ex:p ?o }";

@@ -1,13 +1,8 @@
 //! `beam query`, `update` and `load` with `--url`, from a folder without a topology or a
 //! certificate.
 
-use crate::cli::BEAM;
-use crate::cli::serve::serve;
-use beam_server::local::ports::free_address;
-use beam_testbed::Home;
-use beam_testbed::output::{fails, succeeds, text};
+use crate::processes::{Home, fails, succeeds, text};
 use serde_json::Value;
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::process::Output;
@@ -18,82 +13,56 @@ const ZOO: &str = r#"@prefix zoo: <http://zoo.example/> .
         zoo:says <<( zoo:tom zoo:age 7 )>> .
     zoo:mice { zoo:jerry zoo:flees zoo:tom }"#;
 
-/// A database with TLS and tokens, and a colleague who knows only its URL, its certificate and a
+/// A colleague who knows only the URL of a database with TLS and tokens, its certificate and a
 /// token.
-struct Site {
+struct Colleague {
+    home: Home,
     server: Home,
-    colleague: Home,
     url: String,
     token: String,
 }
 
-impl Site {
-    fn remote(&self, arguments: &[&str]) -> Output {
-        let variables = [
-            ("BEAM_URL", self.url.as_str()),
-            ("BEAM_TOKEN", &self.token),
-            ("BEAM_TLS_CA", "https.pem"),
-        ];
-        self.colleague.command(arguments).envs(variables).output().unwrap()
-    }
-
-    fn file(&self, name: &str, content: impl AsRef<[u8]>) {
-        fs::write(self.colleague.path().join(name), content).unwrap();
+impl Colleague {
+    fn run(&self, arguments: &[&str]) -> Output {
+        let mut command = self.home.command(arguments);
+        command.env("BEAM_URL", &self.url).env("BEAM_TOKEN", &self.token);
+        command.env("BEAM_TLS_CA", "https.pem").output().unwrap()
     }
 
     fn count(&self, graph: &str) -> String {
         let query = format!("SELECT (COUNT(*) AS ?n) {{ GRAPH {graph} {{ ?s ?p ?o }} }}");
-        succeeds(&self.remote(&["query", &query, "--output", "csv"]))
-            .lines()
-            .nth(1)
-            .unwrap()
-            .to_owned()
+        let csv = succeeds(&self.run(&["query", &query, "--output", "csv"]));
+        csv.lines().nth(1).unwrap().to_owned()
     }
 }
 
 #[test]
 fn a_url_and_a_token_are_enough() {
-    let (server, colleague) = (Home::empty(BEAM).unwrap(), Home::empty(BEAM).unwrap());
-    let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    fs::write(server.path().join("https.key"), certified.signing_key.serialize_pem()).unwrap();
-    for home in [&server, &colleague] {
-        fs::write(home.path().join("https.pem"), certified.cert.pem()).unwrap();
-    }
-    let create =
-        |line: &str| succeeds(&server.run(&Vec::from_iter(line.split(' ')))).trim().to_owned();
-    let token = create("token create ann --role writer");
-    let reader = create("token create bob");
-    let small = create("token create small --role writer --body-mib 0.01");
-    let address = free_address().unwrap().to_string();
-    let tls = [
-        "--tls-cert",
-        "https.pem",
-        "--tls-key",
-        "https.key",
-        "--tokens",
-        "tokens.json",
-        "--listen",
-        &address,
-    ];
-    let _process = serve(&server, &tls);
-    let site = Site { server, colleague, url: format!("https://{address}/sparql"), token };
+    let server = Home::empty();
+    server.certify_https();
+    let token = server.token("ann --role writer");
+    let reader = server.token("bob");
+    let small = server.token("small --role writer --body-mib 0.01");
+    let beam = server.serve("--tls-cert https.pem --tls-key https.key --tokens tokens.json");
+    let ann = Colleague { home: Home::empty(), server, url: format!("{}/sparql", beam.url), token };
+    ann.home.write("https.pem", ann.server.read("https.pem"));
 
-    site.file("zoo.trig", ZOO);
+    ann.home.write("zoo.trig", ZOO);
     let loaded: Value =
-        serde_json::from_str(&succeeds(&site.remote(&["load", "zoo.trig", "--json"]))).unwrap();
+        serde_json::from_str(&succeeds(&ann.run(&["load", "zoo.trig", "--json"]))).unwrap();
     assert_eq!(loaded["files"], serde_json::json!([{ "name": "zoo.trig", "facts": 8 }]));
-    let history = succeeds(&site.server.run(&["history"]));
+    let history = succeeds(&ann.server.run("history"));
     assert!(
         history.contains("zoo.trig") && history.contains(loaded["load"].as_str().unwrap()),
         "{history}"
     );
-    results_and_errors_are_those_of_quic(&site);
-    updates_say_what_they_have_changed(&site);
-    a_load_changes_all_or_nothing(&site, &small);
-    wrong_credentials_are_named(&site, &reader);
+    results_and_errors_are_those_of_quic(&ann);
+    updates_say_what_they_have_changed(&ann);
+    a_load_changes_all_or_nothing(&ann, &small);
+    wrong_credentials_are_named(&ann, &reader);
 }
 
-fn results_and_errors_are_those_of_quic(site: &Site) {
+fn results_and_errors_are_those_of_quic(ann: &Colleague) {
     let rows = "SELECT ?s ?o ?none { ?s ?p ?o } ORDER BY ?s ?p STR(?o)";
     let triples = "CONSTRUCT { ?s ?p ?o } { ?s ?p ?o } ORDER BY ?s ?p STR(?o)";
     let cases: &[&[&str]] = &[
@@ -110,7 +79,7 @@ fn results_and_errors_are_those_of_quic(site: &Site) {
         &["update", "CLEAR ALL", "--archived"],
     ];
     for case in cases {
-        let (remote, direct) = (site.remote(case), site.server.run(case));
+        let (remote, direct) = (ann.run(case), ann.server.run(*case));
         assert_eq!(
             (remote.status.code(), text(&remote)),
             (direct.status.code(), text(&direct)),
@@ -118,105 +87,85 @@ fn results_and_errors_are_those_of_quic(site: &Site) {
         );
     }
     assert!(
-        succeeds(&site.remote(cases[0])).contains("zoo:tom"),
+        succeeds(&ann.run(cases[0])).contains("zoo:tom"),
         "the load has kept the prefixes of its file"
     );
 }
 
-fn updates_say_what_they_have_changed(site: &Site) {
+fn updates_say_what_they_have_changed(ann: &Colleague) {
     let insert = "INSERT DATA { GRAPH zoo:mice { zoo:nibbles zoo:flees zoo:tom } }";
-    assert!(
-        succeeds(&site.remote(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n")
-    );
+    assert!(succeeds(&ann.run(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n"));
     let again: Value =
-        serde_json::from_str(&succeeds(&site.remote(&["update", insert, "--json"]))).unwrap();
+        serde_json::from_str(&succeeds(&ann.run(&["update", insert, "--json"]))).unwrap();
     assert_eq!((&again["inserted"], &again["epoch"]), (&0.into(), &1.into()), "{again}");
-    assert_eq!(site.count("zoo:mice"), "2");
+    assert_eq!(ann.count("zoo:mice"), "2");
 }
 
-fn a_load_changes_all_or_nothing(site: &Site, small: &str) {
+fn a_load_changes_all_or_nothing(ann: &Colleague, small: &str) {
     // The facts take several chunks, so the request is on its way when the mistake is found.
     let facts: String =
         (0..600).map(|i| format!("<urn:s{i}> <urn:p> \"{}\" .\n", "x".repeat(4000))).collect();
-    site.file("broken.nt", facts + "<urn:a> <urn:p> oops .\n");
+    ann.home.write("broken.nt", facts + "<urn:a> <urn:p> oops .\n");
     let load = ["load", "broken.nt", "--graph", "zoo:mice"];
-    fails(&site.remote(&load), 1, &["broken.nt:601:", "nothing was changed", "--skip-invalid"]);
+    fails(&ann.run(&load), 1, &["broken.nt:601:", "nothing was changed", "--skip-invalid"]);
     let skipping = [&load[..], &["--skip-invalid"]].concat();
     fails(
-        &site.remote(&[&skipping[..], &["--token", small]].concat()),
+        &ann.run(&[&skipping[..], &["--token", small]].concat()),
         1,
         &["--body-mib", "Nothing was changed"],
     );
-    assert_eq!(site.count("zoo:mice"), "2");
-    assert!(text(&site.remote(&skipping)).contains("skipped 1 invalid part"));
-    assert_eq!(site.count("zoo:mice"), "602");
+    assert_eq!(ann.count("zoo:mice"), "2");
+    assert!(text(&ann.run(&skipping)).contains("skipped 1 invalid part"));
+    assert_eq!(ann.count("zoo:mice"), "602");
 
     let utf16 = "\u{FEFF}<a> <p> \"é\" .\r\n".encode_utf16().flat_map(u16::to_le_bytes);
-    site.file("one.ttl", Vec::from_iter(utf16));
-    fails(&site.remote(&["load", "zoo.trig", "--replace"]), 1, &["only one graph can be replaced"]);
-    succeeds(&site.remote(&[
-        "load",
-        "one.ttl",
-        "--graph",
-        "zoo:mice",
-        "--base",
-        "zoo:",
-        "--replace",
-    ]));
+    ann.home.write("one.ttl", Vec::from_iter(utf16));
+    fails(&ann.run(&["load", "zoo.trig", "--replace"]), 1, &["only one graph can be replaced"]);
+    succeeds(&ann.run(&["load", "one.ttl", "--graph", "zoo:mice", "--base", "zoo:", "--replace"]));
     assert_eq!(
-        succeeds(&site.remote(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])),
+        succeeds(&ann.run(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])),
         "?s     ?o\nzoo:a  é\n"
     );
-    site.file("empty.nt", "");
+    ann.home.write("empty.nt", "");
     let emptying = ["load", "empty.nt", "--graph", "zoo:mice", "--replace", "--allow-empty"];
-    fails(&site.remote(&emptying[..5]), 1, &["no valid fact", "--allow-empty"]);
-    succeeds(&site.remote(&emptying));
-    assert_eq!(site.count("zoo:mice"), "0");
+    fails(&ann.run(&emptying[..5]), 1, &["no valid fact", "--allow-empty"]);
+    succeeds(&ann.run(&emptying));
+    assert_eq!(ann.count("zoo:mice"), "0");
 }
 
-fn wrong_credentials_are_named(site: &Site, reader: &str) {
-    site.file("bob.token", format!("\u{FEFF}{reader}\r\n"));
-    succeeds(&site.remote(&["query", "ASK {}", "--token-file", "bob.token"]));
-    fails(&site.remote(&["update", "CLEAR ALL", "--token-file", "bob.token"]), 5, &["role writer"]);
-    fails(&site.remote(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
+fn wrong_credentials_are_named(ann: &Colleague, reader: &str) {
+    ann.home.write("bob.token", format!("\u{FEFF}{reader}\r\n"));
+    succeeds(&ann.run(&["query", "ASK {}", "--token-file", "bob.token"]));
+    fails(&ann.run(&["update", "CLEAR ALL", "--token-file", "bob.token"]), 5, &["role writer"]);
+    fails(&ann.run(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
     // The refusal of the prefixes is no syntax error.
     let prefixed = ["query", "ASK { zoo:a ?p ?o }"];
-    fails(
-        &site.remote(&[&prefixed[..], &["--token", "beam_0"]].concat()),
-        5,
-        &["unknown or revoked"],
-    );
-    let elsewhere = site.remote(&[&prefixed[..], &["--database", "typo"]].concat());
+    fails(&ann.run(&[&prefixed[..], &["--token", "beam_0"]].concat()), 5, &["unknown or revoked"]);
+    let elsewhere = ann.run(&[&prefixed[..], &["--database", "typo"]].concat());
     assert!(text(&elsewhere).contains("typo"), "{}", text(&elsewhere));
 
-    let query = ["query", "ASK {}", "--url", &site.url];
-    fails(&site.colleague.run(&query), 1, &["is not trusted", "--tls-ca"]);
-    fails(
-        &site.colleague.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()),
-        5,
-        &["BEAM_TOKEN"],
-    );
+    let query = ["query", "ASK {}", "--url", &ann.url];
+    fails(&ann.home.run(&query), 1, &["is not trusted", "--tls-ca"]);
+    fails(&ann.home.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()), 5, &["BEAM_TOKEN"]);
 
-    for arguments in [&["query", "--help"][..], &["query", "ASK {}", "--token-file", &site.token]] {
-        assert!(!text(&site.remote(arguments)).contains(&site.token), "{arguments:?}");
+    for arguments in [&["query", "--help"][..], &["query", "ASK {}", "--token-file", &ann.token]] {
+        assert!(!text(&ann.run(arguments)).contains(&ann.token), "{arguments:?}");
     }
     fails(
-        &site.remote(&["query", "ASK {}", "--stats"]),
+        &ann.run(&["query", "ASK {}", "--stats"]),
         2,
         &["--stats does not work through a gateway", "BEAM_URL"],
     );
-    fails(&site.remote(&["load", "zoo.trig", "--no-wait"]), 2, &["--no-wait"]);
-    fails(&site.remote(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
-    fails(&site.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
-    let topology = site.server.path().join("topology.toml");
-    let direct =
-        site.remote(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
+    fails(&ann.run(&["load", "zoo.trig", "--no-wait"]), 2, &["--no-wait"]);
+    fails(&ann.run(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
+    fails(&ann.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
+    let topology = ann.server.path("topology.toml");
+    let direct = ann.run(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
     assert_eq!(succeeds(&direct), "true\n", "an option takes precedence over BEAM_URL");
 }
 
 /// A server that sends these responses, each on a connection of its own. Returns its URL, and the
 /// heads of the requests.
-#[allow(clippy::disallowed_methods, reason = "a test's own server needs no Env")]
 fn mock(responses: Vec<String>) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -247,7 +196,7 @@ fn response(status: &str, headers: &str, body: &str) -> String {
 
 #[test]
 fn a_result_that_is_cut_off_is_a_failure() {
-    let home = Home::empty(BEAM).unwrap();
+    let home = Home::empty();
     let rows =
         r#"{"head":{"vars":["s"]},"results":{"bindings":[{"s":{"type":"uri","value":"urn:a"}}"#;
     let triple = "<urn:a> <urn:p> <urn:b> .\n";
@@ -276,7 +225,7 @@ fn a_result_that_is_cut_off_is_a_failure() {
 
 #[test]
 fn the_token_follows_no_redirect() {
-    let home = Home::empty(BEAM).unwrap();
+    let home = Home::empty();
     let (elsewhere, requests) = mock(vec![response("200 OK", "content-length: 0", "")]);
     let (url, _) = mock(vec![response(
         "307 Temporary Redirect",
@@ -294,7 +243,7 @@ fn the_token_follows_no_redirect() {
 
 #[test]
 fn an_update_whose_answer_is_lost_is_repeated_with_its_key() {
-    let home = Home::empty(BEAM).unwrap();
+    let home = Home::empty();
     let replayed = r#"{"version":"1.7","inserted":null,"deleted":null,"exact":false}"#;
     let bad_gateway = response("502 Bad Gateway", "content-length: 0", "");
     let (url, requests) =

@@ -1,9 +1,9 @@
 //! Nodes that are told to stop at the same time, and the options with which a platform starts them.
 
-use crate::cli::BEAM;
+use crate::processes::{Home, await_log, without_dns};
 use beam_server::local::ports::free_address;
-use beam_testbed::output::succeeds;
-use beam_testbed::{Home, Process, eventually};
+use beam_testbed::{Process, TopologyBuilder, eventually};
+use beam_wire::Role;
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::{TcpListener, TcpStream, UdpSocket};
@@ -12,42 +12,23 @@ const VOTERS: [&str; 3] = ["log-1", "log-2", "log-3"];
 const VIEWS: [&str; 2] = ["view-1", "view-2"];
 
 fn home() -> Home {
-    let mut topology = "cluster = \"beam\"\n[verdicts]\nslots_log2 = 14\n[[datacenter]]\nname = \
-                        \"va\"\n"
-        .to_owned();
-    for node in VOTERS.iter().chain(&VIEWS) {
-        let roles: &[&str] = if VOTERS.contains(node) { &["log"] } else { &["view", "api"] };
-        let address = free_address().unwrap();
-        topology += &format!(
-            "[[node]]\nname = {node:?}\ndatacenter = \"va\"\nroles = {roles:?}\naddress = \
-             \"{address}\"\n"
-        );
+    let mut nodes = TopologyBuilder::new(&["va"]);
+    for node in VOTERS {
+        nodes = nodes.node(node, "va", &[Role::Log]);
     }
-    let home = Home::empty(BEAM).unwrap();
-    std::fs::write(home.path().join("topology.toml"), topology).unwrap();
-    for arguments in
-        [&["cert", "ca"][..], &["cert", "node"], &["cert", "client", "--role", "admin", "admin"]]
-    {
-        succeeds(&home.run(arguments));
+    for node in VIEWS {
+        nodes = nodes.node(node, "va", &[Role::View, Role::Api]);
     }
-    home
-}
-
-fn start(home: &Home, node: &str, options: &[&str]) -> Process {
-    let mut process =
-        Process::spawn(home.command(&["node", "--name", node, "--data", node]).args(options))
-            .unwrap();
-    process.wait_until("it listens", |output| output.contains("listens on")).unwrap();
-    process
+    Home::with_topology(&without_dns(nodes)).certified()
 }
 
 #[test]
 fn nodes_that_are_all_told_to_stop_take_turns() {
     let home = home();
-    let start = |node| start(&home, node, &["--stop-in-turn", "1h", "--settle", "1s"]);
+    let start = |node| home.node(node, "--stop-in-turn 1h --settle 1s");
     let mut told =
         BTreeMap::from_iter(VOTERS.into_iter().chain(VIEWS).map(|node| (node, start(node))));
-    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]).unwrap();
+    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]);
     told.values().for_each(|process| process.signal(Signal::TERM).unwrap());
 
     let mut restarted = Vec::new();
@@ -72,7 +53,7 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
 
         // The others wait for as long as those two are missing.
         std::thread::sleep(std::time::Duration::from_secs(3));
-        home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 1 }"]).unwrap();
+        home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 1 }"]);
         let ended = ended();
         assert_eq!(count(&ended), expected, "{ended:?}");
         for node in ended {
@@ -95,20 +76,17 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
 #[test]
 fn frozen_files_and_too_few_open_files_are_findings() {
     let home = home();
-    let _running = [VOTERS[0], VIEWS[0]].map(|node| start(&home, node, &["--settle", "1h"]));
-    let arguments = ["node", "--name", VOTERS[1], "--data", VOTERS[1], "--stop-in-turn", "1h"];
-    let mut in_pod = home.command(&arguments);
+    let _running = [VOTERS[0], VIEWS[0]].map(|node| home.node(node, "--settle 1h"));
+    let mut in_pod = home.command("node --name log-2 --data log-2 --stop-in-turn 1h");
     let mut pod = Process::spawn(in_pod.env("KUBERNETES_SERVICE_HOST", "127.0.0.1")).unwrap();
-    let mut limited = std::process::Command::new("sh");
-    limited.current_dir(home.path()).args(["-c", r#"ulimit -n 200 && exec "$0" "$@""#, BEAM]);
-    let arguments = ["node", "--name", VOTERS[2], "--data", VOTERS[2]];
-    let _limited = Process::spawn(limited.args(arguments)).unwrap();
-    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]).unwrap();
+    let mut limited = home.shell("ulimit -n 200; exec beam node --name log-3 --data log-3");
+    let _limited = Process::spawn(&mut limited).unwrap();
+    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]);
 
     // The first voter has not settled, so this one waits.
     pod.signal(Signal::TERM).unwrap();
-    pod.wait_until("it waits", |output| output.contains("waits for its turn")).unwrap();
-    let status = || String::from_utf8(home.run(&["status"]).stdout).unwrap();
+    await_log(&mut pod, "waits for its turn");
+    let status = || String::from_utf8(home.run("status").stdout).unwrap();
     let has_both = |text: &String| {
         text.contains("the pod of log-2 is terminating") && text.contains("its limit is 200")
     };
@@ -119,23 +97,21 @@ fn frozen_files_and_too_few_open_files_are_findings() {
 fn a_node_says_that_it_has_never_found_the_name_of_its_installation() {
     let home = home();
     let silent_dns = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let file = home.path().join("topology.toml");
-    let topology = std::fs::read_to_string(&file).unwrap();
-    let dns = format!("[dns]\nservers = [\"{}\"]\n", silent_dns.local_addr().unwrap());
-    std::fs::write(file, format!("zone = \"beam.test\"\n{topology}{dns}")).unwrap();
+    let mut topology = home.topology();
+    topology.zone = "beam.test".into();
+    topology.dns.servers = vec![silent_dns.local_addr().unwrap()];
+    home.write("topology.toml", beam_testbed::to_toml(&topology).unwrap());
 
-    let options = ["--stop-in-turn", "1h", "--installed-as", "va.beam.test."];
-    let mut node = start(&home, VOTERS[0], &options);
+    let mut node = home.node(VOTERS[0], "--stop-in-turn 1h --installed-as va.beam.test.");
     node.signal(Signal::TERM).unwrap();
-    node.wait_until("it warns", |output| output.contains("never found va.beam.test.")).unwrap();
+    await_log(&mut node, "never found va.beam.test.");
 }
 
 #[test]
 fn a_later_option_counts_and_one_listener_serves_both_families() {
     let home = home();
     let port = free_address().unwrap().port();
-    let _node =
-        start(&home, VOTERS[0], &["--metrics=127.0.0.1:1", &format!("--metrics=[::]:{port}")]);
+    let _node = home.node(VOTERS[0], &format!("--metrics=127.0.0.1:1 --metrics=[::]:{port}"));
     TcpStream::connect(("127.0.0.1", port)).unwrap();
     if TcpListener::bind("[::1]:0").is_ok() {
         TcpStream::connect(("::1", port)).unwrap();

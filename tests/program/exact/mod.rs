@@ -4,8 +4,8 @@
 //! answer with a [direct evaluation of the algebra](beam_engine::testing::model). The other tests
 //! are written cases.
 
-mod cluster;
 mod conflicts;
 mod queries;
+mod requests;
 mod seeds;
 mod updates;

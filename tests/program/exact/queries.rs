@@ -1,6 +1,7 @@
 //! Written queries about released ids, chance and EXISTS.
 
-use crate::exact::cluster::{Cluster, run};
+use super::requests::{answer, count, insert};
+use crate::in_process::{Layout, LocalCluster};
 use anyhow::Result;
 use beam_engine::testing::canonical::sorted_lines;
 use beam_engine::testing::generate::ballast;
@@ -8,29 +9,24 @@ use beam_engine::testing::model::distinct;
 use beam_wire::env::{Size, Sizes};
 
 /// Runs a test with one partition and with three. Ids are released after every batch.
-fn on_clusters(test: impl AsyncFn(&Cluster) -> Result<()>) {
-    run(async {
-        for partitions in [1, 3] {
-            let cluster =
-                Cluster::start(partitions, Sizes::tiny().with(Size::ReleasedBytes, 1)).await?;
-            test(&cluster).await?;
-            cluster.stop().await;
-        }
-        Ok(())
-    });
+fn on_clusters(test: impl Fn(&LocalCluster) -> Result<()>) {
+    for partitions in [1, 3] {
+        let sizes = Sizes::tiny().with(Size::ReleasedBytes, 1);
+        test(&Layout::partitions(partitions).sizes(sizes).start()).unwrap();
+    }
 }
 
 #[test]
 fn long_scans_have_each_row_once() {
-    on_clusters(async |cluster| {
-        cluster.insert(&ballast(2000)).await?;
+    on_clusters(|cluster| {
+        insert(cluster, &ballast(2000))?;
         let triples = |numbers: std::ops::Range<usize>| {
             String::from_iter(numbers.map(|n| format!(":s{n} :p 'v{n}' . ")))
         };
         let [first, second] = [0..60, 40..100].map(triples);
-        cluster
-            .update(&format!("INSERT DATA {{ GRAPH :g1 {{ {first} }} GRAPH :g2 {{ {second} }} }}"))
-            .await?;
+        cluster.write(&format!(
+            "INSERT DATA {{ GRAPH :g1 {{ {first} }} GRAPH :g2 {{ {second} }} }}"
+        ))?;
 
         let unused = String::from_iter((0..100).map(|n| format!("?u{n} ")));
         for (query, expected) in [
@@ -41,7 +37,7 @@ fn long_scans_have_each_row_once() {
                 60,
             ),
         ] {
-            let rows = cluster.query(query).await?;
+            let rows = answer(cluster, query)?;
             assert_eq!([rows.len(), distinct(&rows).len()], [expected; 2], "{query}");
         }
         Ok(())
@@ -50,17 +46,15 @@ fn long_scans_have_each_row_once() {
 
 #[test]
 fn volatile_functions_run_once_for_each_solution() {
-    on_clusters(async |cluster| {
+    on_clusters(|cluster| {
         let of_subject = |n: usize| {
             let link = if n % 2 == 1 { format!("; :o :s{n}") } else { String::new() };
             format!(":s{n} a :T ; :v {n} ; :m 1, 2 {link} . ")
         };
         let triples = String::from_iter((0..200).map(of_subject));
-        cluster
-            .update(&format!(
-                "INSERT DATA {{ {triples} GRAPH :g1 {{ :a :b 1, 2 }} GRAPH :g2 {{ :a :b 1 }} }}"
-            ))
-            .await?;
+        cluster.write(&format!(
+            "INSERT DATA {{ {triples} GRAPH :g1 {{ :a :b 1, 2 }} GRAPH :g2 {{ :a :b 1 }} }}"
+        ))?;
 
         for (rest, expected) in [
             ("{ ?s a :T BIND(UUID() AS ?u) OPTIONAL { ?s :m ?m } }", 200),
@@ -85,12 +79,12 @@ fn volatile_functions_run_once_for_each_solution() {
             ),
             ("{ GRAPH ?g { BIND(UUID() AS ?u) ?s ?p ?o } }", 2),
         ] {
-            let rows = cluster.query(&format!("SELECT ?u {rest}")).await?;
+            let rows = answer(cluster, &format!("SELECT ?u {rest}"))?;
             assert_eq!(distinct(rows.iter().flatten().flatten()).len(), expected, "{rest}");
         }
 
         let twice = "SELECT (SAMPLE(UUID()) AS ?a) (SAMPLE(UUID()) AS ?b) {}";
-        assert_eq!(distinct(&cluster.query(twice).await?[0]).len(), 2);
+        assert_eq!(distinct(&answer(cluster, twice)?[0]).len(), 2);
 
         // Each of 200 rows passes by chance. A count outside of these bounds has a probability
         // below 1e-12.
@@ -99,22 +93,20 @@ fn volatile_functions_run_once_for_each_solution() {
             "?s a ?t FILTER NOT EXISTS { BIND(RAND() AS ?r) :s1 :m ?m FILTER(?r < 0.5) }",
             "?s a ?t OPTIONAL { :s1 :v ?v FILTER(RAND() < 0.5) } FILTER(BOUND(?v))",
         ] {
-            let count = cluster.count(pattern).await?;
+            let count = count(cluster, pattern)?;
             assert!((45..=155).contains(&count), "{count} rows of {pattern}");
         }
         let halved = "SELECT ?s { { ?s a :T FILTER(RAND() < 0.5) } OPTIONAL { ?s :m ?m } } GROUP \
                       BY ?s HAVING(COUNT(*) != 2)";
-        assert_eq!(cluster.count(halved).await?, 0);
+        assert_eq!(count(cluster, halved)?, 0);
         Ok(())
     });
 }
 
 #[test]
 fn exists_sees_the_outer_row_whatever_has_bound_it() {
-    on_clusters(async |cluster| {
-        cluster
-            .update("INSERT DATA { :a a :T ; :v 7 . :b a :T ; :v 1 GRAPH :a { :c :v :a } }")
-            .await?;
+    on_clusters(|cluster| {
+        cluster.write("INSERT DATA { :a a :T ; :v 7 . :b a :T ; :v 1 GRAPH :a { :c :v :a } }")?;
         for pattern in [
             "BIND(:a AS ?s) FILTER EXISTS { ?s a :T { ?t :v ?w FILTER(?t != ?s) } UNION { ?t \
              :other ?w } }",
@@ -129,7 +121,7 @@ fn exists_sees_the_outer_row_whatever_has_bound_it() {
             "?s a :T FILTER EXISTS { GRAPH ?s { :c :v ?o FILTER(?o = ?s) } }",
         ] {
             assert_eq!(
-                sorted_lines(&cluster.query(&format!("SELECT ?s {{ {pattern} }}")).await?),
+                sorted_lines(&answer(cluster, &format!("SELECT ?s {{ {pattern} }}"))?),
                 ["<x:a>"],
                 "{pattern}"
             );
@@ -140,11 +132,11 @@ fn exists_sees_the_outer_row_whatever_has_bound_it() {
 
 #[test]
 fn a_sum_of_negative_zeros_is_zero() {
-    on_clusters(async |cluster| {
+    on_clusters(|cluster| {
         let triples = String::from_iter((0..60).map(|n| format!(":s{n} :v -0.0E0 . ")));
-        cluster.update(&format!("INSERT DATA {{ {triples} }}")).await?;
+        cluster.write(&format!("INSERT DATA {{ {triples} }}"))?;
         let query = "SELECT (1 / SUM(?v) > 0 && 1 / AVG(?v) > 0 AS ?is_positive) { ?s :v ?v }";
-        assert_eq!(cluster.query(query).await?, [[Some(oxrdf::Literal::from(true).into())]]);
+        assert_eq!(answer(cluster, query)?, [[Some(oxrdf::Literal::from(true).into())]]);
         Ok(())
     });
 }

@@ -6,7 +6,8 @@
 //! several. A query is asked at the latest version, at an exact one, with little memory, or in a
 //! transaction.
 
-use crate::exact::cluster::{Cluster, run, statement, table};
+use super::requests::{all_facts, answer, insert, statement, table};
+use crate::in_process::{Layout, LocalCluster};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{ClientError, Position, Revert, Scope, Shape, Term, Version};
 use beam_engine::testing::canonical::{Table, difference, lines, sorted_lines};
@@ -18,20 +19,16 @@ use beam_rdf::convert::from_quad;
 use beam_testbed::SIZES_OF_REQUESTS;
 use beam_wire::Code;
 use beam_wire::env::Sizes;
-use beam_wire::env::sim::seeds;
-use futures::future::{join_all, try_join_all};
+use beam_wire::env::sim::{amount, seeds};
 use oxrdf::Quad;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::cell::Cell;
 use std::ops::Range;
 
-/// These take about a minute.
 const SEEDS: Range<u64> = 0..4;
 const SCANS: usize = 4;
-const FIRST_QUERIES: usize = 40;
 const ENGINE_QUERIES: usize = 300;
-const UPDATES: usize = 12;
 /// With this memory, a query over a few hundred facts spills, releases ids and does without hash
 /// tables.
 const LITTLE_MEMORY_BYTES: u64 = 64 << 10;
@@ -70,17 +67,13 @@ fn clusters_have_the_results_of_the_model() {
     let mut totals = Totals::default();
     let mut unreached = SIZES_OF_REQUESTS.to_vec();
     for seed in seeds(SEEDS) {
-        run(async {
-            let mut trial = Trial::start(seed, &mut totals).await?;
-            if let Err(error) = Box::pin(trial.run()).await {
-                trial.fail(&format!("{error:#}"));
-            }
-            for Candidate { cluster, sizes, .. } in trial.candidates {
-                unreached.retain(|size| sizes.never_reached().contains(size));
-                cluster.stop().await;
-            }
-            Ok(())
-        });
+        let mut trial = Trial::start(seed, &mut totals).unwrap();
+        if let Err(error) = trial.run() {
+            trial.fail(&format!("{error:#}"));
+        }
+        for Candidate { cluster, .. } in trial.candidates {
+            unreached.retain(|size| cluster.sizes.never_reached().contains(size));
+        }
         println!("after seed {seed}: {totals:?}");
     }
 
@@ -116,8 +109,7 @@ struct Trial<'t> {
 /// A cluster that is compared with the model.
 struct Candidate {
     name: String,
-    sizes: Sizes,
-    cluster: Cluster,
+    cluster: LocalCluster,
 }
 
 /// How a query is asked.
@@ -130,7 +122,7 @@ enum Way {
 }
 
 impl<'t> Trial<'t> {
-    async fn start(seed: u64, totals: &'t mut Totals) -> Result<Trial<'t>> {
+    fn start(seed: u64, totals: &'t mut Totals) -> Result<Trial<'t>> {
         let mut generator = Generator::new(seed);
         // Each portion is too small to be merged with the one before at once, and has nodes that it
         // lacks.
@@ -142,54 +134,48 @@ impl<'t> Trial<'t> {
         model.insert(portions.concat());
 
         let whole = [model.quads.clone()];
-        let cache_mib = generator.chance.random_ratio(1, 4).then_some(0);
-        let layouts = [
-            ("usual", 1, Sizes::default(), None, &whole[..]),
-            ("usual", 3, Sizes::default(), None, &whole[..]),
-            ("tiny", 1, generator.sizes(), cache_mib, &portions[..]),
-            ("tiny", 3, generator.sizes(), cache_mib, &portions[..]),
-        ];
-        let is_union = model.is_union;
-        let starting = layouts.map(|(kind, partitions, sizes, cache_mib, portions)| async move {
-            let cluster = Cluster::with_cache(partitions, sizes.clone(), cache_mib).await?;
-            cluster.client.set_union_default_graph(is_union).await?;
+        let tiny_have_cache = !generator.chance.random_ratio(1, 4);
+        let mut candidates = Vec::new();
+        for (kind, partitions, sizes, has_cache, portions) in [
+            ("usual", 1, Sizes::default(), true, &whole[..]),
+            ("usual", 3, Sizes::default(), true, &whole[..]),
+            ("tiny", 1, generator.sizes(), tiny_have_cache, &portions[..]),
+            ("tiny", 3, generator.sizes(), tiny_have_cache, &portions[..]),
+        ] {
+            let layout = Layout::partitions(partitions).sizes(sizes);
+            let cluster = if has_cache { layout.start() } else { layout.without_cache().start() };
+            cluster.block_on(cluster.client.set_union_default_graph(model.is_union))?;
             for portion in portions {
-                cluster.insert(portion).await?;
+                insert(&cluster, portion)?;
             }
-            anyhow::Ok(Candidate {
-                name: format!("{kind} sizes, {partitions} partitions"),
-                sizes,
-                cluster,
-            })
-        });
-        let candidates = try_join_all(starting).await?;
+            let name = format!("{kind} sizes, {partitions} partitions");
+            candidates.push(Candidate { name, cluster });
+        }
         Ok(Trial { seed, generator, model, candidates, totals })
     }
 
     /// After a wrong update, the clusters differ from the model, so the trial ends with an error.
-    async fn run(&mut self) -> Result<()> {
+    fn run(&mut self) -> Result<()> {
         for _ in 0..SCANS {
             let scan = self.generator.scan();
             if let Ok(rows) = self.model.query(&scan) {
-                self.check_query(&scan, &rows, &[Way::Latest]).await;
+                self.check_query(&scan, &rows, &[Way::Latest]);
             }
         }
-        for _ in 0..FIRST_QUERIES {
-            self.query().await;
+        for _ in 0..amount(25, 40) {
+            self.query();
         }
-        for _ in 0..UPDATES {
+        for _ in 0..amount(6, 12) {
             let before = self.model.clone();
-            let versions =
-                try_join_all(self.candidates.iter().map(|candidate| candidate.cluster.version()))
-                    .await?;
-            self.update(&versions).await?;
-            self.query().await;
+            let versions = self.on_each(|_, candidate| candidate.cluster.version());
+            self.update(&versions)?;
+            self.query();
 
             let has_drifted = !(70..500).contains(&self.model.quads.len());
             if has_drifted || self.generator.chance.random_ratio(1, 2) {
-                self.revert(before, &versions).await.context("a revert")?;
+                self.revert(before, &versions).context("a revert")?;
             } else {
-                self.replace_graph().await.context("replacing a graph")?;
+                self.replace_graph().context("replacing a graph")?;
             }
         }
         Ok(())
@@ -213,7 +199,7 @@ impl<'t> Trial<'t> {
         }
     }
 
-    async fn query(&mut self) {
+    fn query(&mut self) {
         let (query, expected) = self.next_query();
         let ways = [
             Way::Latest,
@@ -223,20 +209,19 @@ impl<'t> Trial<'t> {
             Way::LittleMemory,
             Way::Transaction,
         ];
-        self.check_query(&query, &expected, &ways).await;
+        self.check_query(&query, &expected, &ways);
     }
 
     /// Asks each cluster in one of some ways.
-    async fn check_query(&mut self, query: &str, expected: &Table, choices: &[Way]) {
+    fn check_query(&mut self, query: &str, expected: &Table, choices: &[Way]) {
         self.totals.queries += 1;
         self.totals.queries_with_rows += usize::from(!expected.is_empty());
 
         let ways = Vec::from_iter(
             self.candidates.iter().map(|_| *choices.choose(&mut self.generator.chance).unwrap()),
         );
-        let asked =
-            self.candidates.iter().zip(&ways).map(|(candidate, way)| candidate.ask(query, *way));
-        for (i, answer) in join_all(asked).await.into_iter().enumerate() {
+        let answers = self.on_each(|i, candidate| candidate.ask(query, ways[i]));
+        for (i, answer) in answers.into_iter().enumerate() {
             self.totals.with_little_memory += usize::from(ways[i] == Way::LittleMemory);
             let outcome = match answer {
                 Err(error)
@@ -259,13 +244,13 @@ impl<'t> Trial<'t> {
     /// Runs an update between the query of a transaction and its commit. If the update changes the
     /// result of the query, the transaction must have a conflict and ask again, however its read
     /// set was widened.
-    async fn update(&mut self, versions_before: &[Version]) -> Result<()> {
+    fn update(&mut self, versions_before: &[Version]) -> Result<()> {
         let (query, rows_before) = self.next_query();
         let (operations, updated) = loop {
             let operations = self.generator.operations();
             match self.model.updated(&operations.join(" ; ")) {
                 Ok(updated) if self.accepts_each(&operations) => break (operations, updated),
-                Err(Failure::Refused) => return self.refused_update(&operations.join(" ; ")).await,
+                Err(Failure::Refused) => return self.refused_update(&operations.join(" ; ")),
                 Ok(_) | Err(Failure::TooLarge | Failure::Undetermined) => {}
             }
         };
@@ -277,26 +262,22 @@ impl<'t> Trial<'t> {
         };
 
         let together = [operations.join(" ; ")];
-        let check = async |i: usize| {
-            let candidate = &self.candidates[i];
+        let model = &self.model;
+        let check = |i: usize, candidate: &Candidate| {
             // The first cluster gets each operation as an update of its own.
             let updates = if i == 0 { &operations[..] } else { &together[..] };
-            let found = candidate.query_around(&query, updates).await?;
-            candidate.has_facts_of(&self.model).await?;
+            let found = candidate.query_around(&query, updates)?;
+            candidate.has_facts_of(model)?;
             compare(&query, &found, &rows_after)
                 .with_context(|| format!("the transaction of {query}"))?;
 
             let past = candidate
                 .cluster
-                .ask(&statement(&query), Position::Exact(versions_before[i]))
-                .await?;
-            compare(&query, &past, &rows_before).with_context(|| format!("the past of {query}"))
+                .ask_at(&statement(&query), Position::Exact(versions_before[i]))?;
+            compare(&query, &table(past), &rows_before)
+                .with_context(|| format!("the past of {query}"))
         };
-        for (outcome, candidate) in join_all((0..self.candidates.len()).map(|i| Box::pin(check(i))))
-            .await
-            .into_iter()
-            .zip(&self.candidates)
-        {
+        for (outcome, candidate) in self.on_each(check).into_iter().zip(&self.candidates) {
             outcome.with_context(|| format!("{}: {}", candidate.name, together[0]))?;
         }
         Ok(())
@@ -307,37 +288,33 @@ impl<'t> Trial<'t> {
         operations.iter().try_fold(self.model.clone(), |model, text| model.updated(text)).is_ok()
     }
 
-    async fn refused_update(&self, update: &str) -> Result<()> {
+    fn refused_update(&self, update: &str) -> Result<()> {
         for Candidate { name, cluster, .. } in &self.candidates {
-            let outcome = cluster.update(update).await.map_err(|error| error.code());
+            let outcome = cluster.write(update).map_err(|error| error.code());
             ensure!(outcome == Err(Some(Code::Invalid)), "{name}: {outcome:?} for {update}");
         }
-        self.check_facts().await.with_context(|| update.to_owned())
+        self.check_facts().with_context(|| update.to_owned())
     }
 
-    async fn revert(&mut self, before: Model, versions: &[Version]) -> Result<()> {
+    fn revert(&mut self, before: Model, versions: &[Version]) -> Result<()> {
         self.model = before;
-        let reverts = self.candidates.iter().zip(versions).map(
-            |(Candidate { cluster, .. }, after)| async move {
-                let until = cluster.version().await?;
-                if until != *after {
-                    let revert = Revert {
-                        after: *after,
-                        until,
-                        subset: Default::default(),
-                        on_conflict: Default::default(),
-                    };
-                    cluster.client.revert(&revert, drop).await?;
-                }
-                anyhow::Ok(())
-            },
-        );
-        try_join_all(reverts).await?;
-        self.check_facts().await
+        for (Candidate { cluster, .. }, &after) in self.candidates.iter().zip(versions) {
+            let until = cluster.version();
+            if until != after {
+                let revert = Revert {
+                    after,
+                    until,
+                    subset: Default::default(),
+                    on_conflict: Default::default(),
+                };
+                cluster.block_on(cluster.client.revert(&revert, drop))?;
+            }
+        }
+        self.check_facts()
     }
 
     /// Does what a PUT of a graph does. Both the old graph and the new one may be small or large.
-    async fn replace_graph(&mut self) -> Result<()> {
+    fn replace_graph(&mut self) -> Result<()> {
         let graph_name = self.generator.graph();
         let count = *[3, 7, 30, 50].choose(&mut self.generator.chance).unwrap();
         let facts = self.generator.facts(count, 12).into_iter();
@@ -347,60 +324,65 @@ impl<'t> Trial<'t> {
         self.model.insert(quads.clone());
 
         let quads = &quads.into_iter().map(from_quad).collect::<Result<Vec<_>, _>>()?;
-        let replacements = self.candidates.iter().map(|candidate| async move {
-            let mut bulk = candidate.cluster.client.bulk().await?;
+        for Candidate { cluster, .. } in &self.candidates {
+            let mut bulk = cluster.block_on(cluster.client.bulk())?;
             bulk.clear_graph(quads[0].graph.as_ref());
             for quad in quads {
-                bulk.insert(quad.fact.clone(), quad.graph.clone()).await?;
+                cluster.block_on(bulk.insert(quad.fact.clone(), quad.graph.clone()))?;
             }
-            bulk.commit().await
-        });
-        try_join_all(replacements).await?;
-        self.check_facts().await
+            cluster.block_on(bulk.commit())?;
+        }
+        self.check_facts()
     }
 
-    async fn check_facts(&self) -> Result<()> {
-        try_join_all(self.candidates.iter().map(|candidate| candidate.has_facts_of(&self.model)))
-            .await
-            .map(drop)
+    fn check_facts(&self) -> Result<()> {
+        let model = &self.model;
+        self.on_each(|_, candidate| candidate.has_facts_of(model)).into_iter().collect()
+    }
+
+    /// Runs a step on all clusters at once. The step also gets the number of its cluster.
+    fn on_each<T: Send>(&self, step: impl Fn(usize, &Candidate) -> T + Sync) -> Vec<T> {
+        let step = &step;
+        std::thread::scope(|scope| {
+            let spawn = |(i, candidate)| scope.spawn(move || step(i, candidate));
+            let threads = Vec::from_iter(self.candidates.iter().enumerate().map(spawn));
+            threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+        })
     }
 }
 
 impl Candidate {
-    async fn ask(&self, query: &str, way: Way) -> Result<Table, ClientError> {
+    fn ask(&self, query: &str, way: Way) -> Result<Table, ClientError> {
         let cluster = &self.cluster;
         match way {
-            Way::Latest => cluster.query(query).await,
-            Way::ExactVersion => {
-                cluster.ask(&statement(query), Position::Exact(cluster.version().await?)).await
-            }
+            Way::Latest => answer(cluster, query),
+            Way::ExactVersion => cluster.ask_at(&statement(query), cluster.snapshot()).map(table),
             Way::LittleMemory => {
                 let scope = Scope { memory_bytes: Some(LITTLE_MEMORY_BYTES), ..Scope::default() };
-                cluster.ask(&statement(query).scope(scope), Position::Latest).await
+                cluster.ask(&statement(query).scope(scope)).map(table)
             }
-            Way::Transaction => self.query_around(query, &[]).await,
+            Way::Transaction => self.query_around(query, &[]),
         }
     }
 
     /// The result of a transaction's query, if some updates commit during its first attempt.
-    async fn query_around(&self, query: &str, updates: &[String]) -> Result<Table, ClientError> {
+    fn query_around(&self, query: &str, updates: &[String]) -> Result<Table, ClientError> {
         let pending = &Cell::new(updates);
         let committed = self.cluster.client.transaction(|transaction| async move {
             let result = transaction.query(&format!("{PREFIX} {query}")).await?;
             for update in pending.take() {
-                self.cluster.update(update).await?;
+                self.cluster.client.update(&format!("{PREFIX} {update}")).await?;
             }
             // Only a transaction that writes can have a conflict.
             transaction
                 .delete(["absent"; 3].map(|name| Term::Iri(iri(name).into_string())), None)?;
             Ok::<_, ClientError>(result)
         });
-        Ok(table(Box::pin(committed).await?.value))
+        Ok(table(self.cluster.block_on(committed)?.value))
     }
 
-    async fn has_facts_of(&self, model: &Model) -> Result<()> {
-        match difference(&sorted_lines(&self.cluster.facts().await?), &sorted_lines(&model.facts()))
-        {
+    fn has_facts_of(&self, model: &Model) -> Result<()> {
+        match difference(&sorted_lines(&all_facts(&self.cluster)?), &sorted_lines(&model.facts())) {
             Some(difference) => bail!("the facts differ with {}: {difference}", self.name),
             None => Ok(()),
         }

@@ -1,20 +1,20 @@
 //! Updates of several operations, of which some are too large for one log entry.
 
-use crate::exact::cluster::{Cluster, run, statement};
+use super::requests::{all_facts, count, statement};
+use crate::in_process::LocalCluster;
 use anyhow::{Result, ensure};
 use beam_client::Scope;
 use beam_wire::Code;
-use beam_wire::env::Sizes;
 
 /// Leaves `:sN :p N` in the graph `:g`, for so many numbers.
-async fn reset(cluster: &Cluster, facts: usize) -> Result<()> {
+fn reset(cluster: &LocalCluster, facts: usize) -> Result<()> {
     let triples = String::from_iter((1..=facts).map(|n| format!(":s{n} :p {n} . ")));
-    cluster.update(&format!("DROP ALL ; INSERT DATA {{ GRAPH :g {{ {triples} }} }}")).await?;
+    cluster.write(&format!("DROP ALL ; INSERT DATA {{ GRAPH :g {{ {triples} }} }}"))?;
     Ok(())
 }
 
 #[test]
-fn operations_take_effect_in_their_order() {
+fn operations_take_effect_in_their_order() -> Result<()> {
     const IN_H: &str = "GRAPH :h { ?s ?p ?o }";
     const DELETE_ONE: &str = "DELETE DATA { GRAPH :g { :s1 :p 1 } }";
     const RENAME: &str = "DELETE { GRAPH :g { ?s :p ?o } } INSERT { GRAPH :g { ?s :q ?o } } WHERE \
@@ -31,62 +31,51 @@ fn operations_take_effect_in_their_order() {
         (&["ADD :g TO :h", SUBTRACT], IN_H, 0),
         (&["MOVE :g TO :between", "MOVE :between TO :h"], IN_H, 20),
     ];
-    run(async {
-        let cluster = Cluster::start(1, Sizes::tiny()).await?;
-        for (operations, pattern, expected) in cases {
-            reset(&cluster, 20).await?;
-            cluster.update(&operations.join(" ; ")).await?;
-            assert_eq!(cluster.count(pattern).await?, expected, "{operations:?}");
-        }
+    let cluster = LocalCluster::start(1);
+    for (operations, pattern, expected) in cases {
+        reset(&cluster, 20)?;
+        cluster.write(&operations.join(" ; "))?;
+        assert_eq!(count(&cluster, pattern)?, expected, "{operations:?}");
+    }
 
-        // Each of the two graphs is small, and together they are large.
-        reset(&cluster, 10).await?;
-        cluster.update("INSERT { GRAPH :h { ?s :q ?o } } WHERE { GRAPH :g { ?s :p ?o } }").await?;
-        cluster
-            .update(
-                "INSERT { ?s ?p ?o } WHERE { GRAPH ?g { ?s ?p ?o } } ; DROP GRAPH :g ; DROP GRAPH \
+    // Each of the two graphs is small, and together they are large.
+    reset(&cluster, 10)?;
+    cluster.write("INSERT { GRAPH :h { ?s :q ?o } } WHERE { GRAPH :g { ?s :p ?o } }")?;
+    cluster.write(
+        "INSERT { ?s ?p ?o } WHERE { GRAPH ?g { ?s ?p ?o } } ; DROP GRAPH :g ; DROP GRAPH \
                  :h",
-            )
-            .await?;
-        assert_eq!([cluster.count("?s ?p ?o").await?, cluster.facts().await?.len()], [20, 20]);
-        cluster.stop().await;
-        Ok(())
-    });
+    )?;
+    assert_eq!([count(&cluster, "?s ?p ?o")?, all_facts(&cluster)?.len()], [20, 20]);
+    Ok(())
 }
 
 #[test]
-fn an_update_that_cannot_be_ordered_changes_nothing() {
-    run(async {
-        let cluster = Cluster::start(1, Sizes::tiny()).await?;
-        reset(&cluster, 1000).await?;
-        let before = cluster.version().await?;
-        let with_little_memory = async |text: &str| {
-            let scope = Scope { memory_bytes: Some(100_000), ..Scope::default() };
-            cluster.client.update_statement(&statement(text).scope(scope), None, false).await
-        };
+fn an_update_that_cannot_be_ordered_changes_nothing() -> Result<()> {
+    let cluster = LocalCluster::start(1);
+    reset(&cluster, 1000)?;
+    let before = cluster.version();
+    let with_little_memory = |text: &str| {
+        let scope = Scope { memory_bytes: Some(100_000), ..Scope::default() };
+        let update = statement(text).scope(scope);
+        cluster.block_on(cluster.client.update_statement(&update, None, false))
+    };
 
-        let error =
-            with_little_memory("MOVE :g TO :between ; MOVE :between TO :h").await.unwrap_err();
-        ensure!(
-            error.code() == Some(Code::QueryTooLarge)
-                && error.to_string().contains("separate updates"),
-            error
-        );
+    let error = with_little_memory("MOVE :g TO :between ; MOVE :between TO :h").unwrap_err();
+    ensure!(
+        error.code() == Some(Code::QueryTooLarge) && error.to_string().contains("separate updates"),
+        error
+    );
 
-        let union = "INSERT DATA { GRAPH <urn:beam:config> { <urn:beam:config> \
+    let union = "INSERT DATA { GRAPH <urn:beam:config> { <urn:beam:config> \
                      <urn:beam:union-default-graph> true } }";
-        let error = cluster
-            .update(&format!("{union} ; INSERT {{ ?s :q ?o }} WHERE {{ ?s :p ?o }}"))
-            .await
-            .unwrap_err();
-        ensure!(error.to_string().contains("`union-default-graph`, and a later WHERE"), error);
-        assert_eq!(cluster.version().await?, before);
+    let error = cluster
+        .write(&format!("{union} ; INSERT {{ ?s :q ?o }} WHERE {{ ?s :p ?o }}"))
+        .unwrap_err();
+    ensure!(error.to_string().contains("`union-default-graph`, and a later WHERE"), error);
+    assert_eq!(cluster.version(), before);
 
-        // Operations that do not read each other's changes need no memory for them.
-        with_little_memory("COPY :g TO :h ; MOVE :g TO :i ; DELETE DATA { GRAPH :i { :s1 :p 1 } }")
-            .await?;
-        assert_eq!(cluster.count("GRAPH ?g { ?s ?p ?o }").await?, 1999);
-        cluster.stop().await;
-        Ok(())
-    });
+    // Operations that do not read each other's changes need no memory for them.
+    with_little_memory("COPY :g TO :h ; MOVE :g TO :i ; DELETE DATA { GRAPH :i { :s1 :p 1 } }")?;
+    assert_eq!(count(&cluster, "GRAPH ?g { ?s ?p ?o }")?, 1999);
+    Ok(())
 }

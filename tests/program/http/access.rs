@@ -1,6 +1,7 @@
 //! Who may do what: sites, tokens, graphs, limits, TLS.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, becomes, is_installed, numbers, source};
+use crate::inputs::{ENDLESS, numbers, read_source, source};
+use crate::processes::{Expect, Home, becomes, error_of, is_installed, succeeds};
 use beam_testbed::skip;
 use reqwest::Method;
 use std::process::Command;
@@ -57,7 +58,7 @@ fn pages_of_other_sites_neither_read_nor_write() {
         "http --listen [::]:0 --tokens tokens.json",
         "dev --http 0.0.0.0:0",
     ] {
-        assert!(home.run(line).unwrap_err().contains("needs TLS and tokens"), "{line}");
+        assert!(error_of(&home.run(line)).contains("needs TLS and tokens"), "{line}");
     }
 }
 
@@ -69,8 +70,8 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
         home.token("small --role writer --memory-mib 0.1 --body-mib 0.01"),
         home.token("hasty --timeout 0.5"),
     );
-    assert!(home.run("token create bob").unwrap_err().contains("exists already"));
-    assert!(!std::fs::read_to_string(home.path("tokens.json")).unwrap().contains(&reader[5..]));
+    assert!(error_of(&home.run("token create bob")).contains("exists already"));
+    assert!(!home.read("tokens.json").contains(&reader[5..]));
     let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     for path in ["/sparql", "/store?default", "/metrics", "/api/status", "/api/info"] {
         assert!(
@@ -103,23 +104,20 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
         .bearer_auth(&hasty)
         .refused(503, "0.5 s");
 
-    home.run("token revoke alice").unwrap();
+    succeeds(&home.run("token revoke alice"));
     let status = |token| beam.query("ASK {}").bearer_auth(token).reply().status;
     becomes(401, || status(&reader));
     assert_eq!(status(&writer), 200);
-    let list = home.run("token list").unwrap();
+    let list = succeeds(&home.run("token list"));
     assert!(list.contains("bob") && !list.contains("alice"), "{list}");
 
-    std::fs::write(home.path("tokens.json"), "{").unwrap();
+    home.write("tokens.json", "{");
     // A damaged file admits no token.
     becomes(503, || status(&writer));
     beam.get("/health").refused(503, "tokens");
-    assert!(home.run("token create carol").unwrap_err().contains("line 1"));
+    assert!(error_of(&home.run("token create carol")).contains("line 1"));
     std::fs::copy(source("tests/compat/tokens/tokens.json"), home.path("tokens.json")).unwrap();
-    let stored = std::fs::read_to_string(source("tests/compat/tokens/secret.txt"))
-        .unwrap()
-        .trim()
-        .to_owned();
+    let stored = read_source("tests/compat/tokens/secret.txt").trim().to_owned();
     // A file of format 1 is read.
     becomes(200, || status(&stored));
     beam.put("graph=urn:orders", numbers(1)).bearer_auth(&stored).expect(201);
@@ -287,7 +285,7 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
         return skip("TLS", "curl is not installed");
     }
     let home = Home::small();
-    home.certify();
+    home.certify_https();
     let (_cluster, token) = (home.dev(), home.token("alice"));
     home.token("machine --certificate beam-data/certs/reader.pem");
     let beam = home.gateway(
@@ -301,7 +299,7 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
             beam.url
         );
         let output = Command::new("curl")
-            .current_dir(home.path(""))
+            .current_dir(home.directory())
             .args(line.split(' '))
             .args(["-d", "query=ASK{}"])
             .output();
@@ -316,8 +314,11 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     let head = |path: &str| {
         let line =
             format!("-sI --noproxy * --cacert https.pem --http2 -u :{token} {}{path}", beam.url);
-        let output =
-            Command::new("curl").current_dir(home.path("")).args(line.split(' ')).output().unwrap();
+        let output = Command::new("curl")
+            .current_dir(home.directory())
+            .args(line.split(' '))
+            .output()
+            .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(
             output.status.success() && text.contains("content-length: "),
@@ -329,6 +330,6 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     let heads =
         ["/health/live", "/", "/sparql?query=ASK%7B%7D", "/store?graph=urn:absent"].map(head);
     assert_eq!(heads, ["HTTP/2 200", "HTTP/2 200", "HTTP/2 200", "HTTP/2 404"]);
-    home.certify();
+    home.certify_https();
     becomes("2:401".to_owned(), || curl("--http2"));
 }

@@ -1,11 +1,12 @@
 //! The routes of the admin page: settings, indexes, databases, and uploads from a URL. `routes.rs`
 //! checks their rights and limits.
 
-use crate::http::audit::recorded;
-use crate::http::cluster::{Expect, Home, Server, becomes, numbers};
-use crate::http::federation::allowing;
-use crate::http::other_store::OtherStore;
-use crate::http::rdf4j::with;
+use super::audit::recorded;
+use super::federation::allowing;
+use super::other_store::OtherStore;
+use super::rdf4j::with;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, becomes, succeeds};
 use reqwest::Method;
 use reqwest::blocking::RequestBuilder;
 use serde_json::{Value, json};
@@ -40,10 +41,10 @@ fn settings_have_the_keys_and_values_of_the_command_line() {
         ("title", "It's \\u0027 } \"a\" <title>"),
         ("prefix.ex", "urn:ex:"),
     ];
-    let defaults = home.run("config list").unwrap();
+    let defaults = succeeds(&home.run("config list"));
     for (key, value) in changes {
         set(key, value).expect(200);
-        assert_eq!(home.run(&format!("config get {key}")).unwrap().trim_end(), value);
+        assert_eq!(succeeds(&home.run(&format!("config get {key}"))).trim_end(), value);
     }
     assert_eq!(beam.get("/api/settings").expect(200).json()["values"]["quota"], "20GiB");
 
@@ -65,16 +66,14 @@ fn settings_have_the_keys_and_values_of_the_command_line() {
     for key in changes.map(|(key, _)| key).into_iter().chain(["context.https://example.org/c"]) {
         delete(&beam, &with("/api/settings", &[("setting", key)])).expect(200);
     }
-    assert_eq!(home.run("config list").unwrap(), defaults);
+    assert_eq!(succeeds(&home.run("config list")), defaults);
 }
 
 #[test]
 fn only_admins_see_the_values_of_settings_and_each_change_is_audited() {
     let home = Home::small();
     let (admin, writer) = (home.token("ann --role admin"), home.token("will --role writer"));
-    let beam =
-        Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl"))
-            .serving();
+    let beam = home.serve("--public --audit audit.jsonl");
     let audit = &home.path("audit.jsonl");
 
     post(&beam, "/api/settings?setting=ontology-graphs&value=urn:secret")

@@ -1,6 +1,6 @@
 //! At the edges of SPARQL, an answer is right, or the request fails.
 
-use crate::http::cluster::{Expect, Home, Server};
+use crate::processes::{Expect, Home, Server};
 use reqwest::Method;
 use reqwest::blocking::RequestBuilder;
 

@@ -1,6 +1,7 @@
 //! The audit file.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, Server, becomes, head_of, numbers};
+use crate::inputs::{ENDLESS, numbers};
+use crate::processes::{Expect, Home, Server, becomes, error_of, head_of, succeeds};
 use beam_testbed::eventually;
 use serde_json::{Value, json};
 use std::fs;
@@ -29,9 +30,7 @@ pub fn recorded(file: &Path, fields: &Value) -> Value {
 fn each_request_is_one_line_however_it_ends() {
     let home = Home::small();
     let (writer, reader) = (home.token("alice --role writer"), home.token("bob"));
-    let line =
-        "serve --listen 127.0.0.1:0 --public --behind-proxy --audit audit.jsonl --audit-text";
-    let beam = Server::start(&mut home.command(line)).serving();
+    let beam = home.serve("--public --behind-proxy --audit audit.jsonl --audit-text");
     let file = &home.path("audit.jsonl");
 
     let written = beam.put("graph=urn:g", numbers(2000)).bearer_auth(&writer).expect(201);
@@ -79,28 +78,28 @@ fn each_request_is_one_line_however_it_ends() {
     assert!(refused["detail"].as_str().unwrap().contains("unknown or revoked"));
 
     results_are_recorded_at_their_end(&beam, file);
-    home.run("query ASK{?a?b?c}").unwrap();
+    succeeds(&home.run("query ASK{?a?b?c}"));
     recorded(
         file,
         &json!({ "client": "admin", "operation": "query", "text": "ASK{?a?b?c}", "outcome": "ok" }),
     );
-    home.run("cert client guest --role reader").unwrap();
-    home.run("update --client guest INSERT{}WHERE{}").unwrap_err();
+    succeeds(&home.run("cert client guest --role reader"));
+    error_of(&home.run("update --client guest INSERT{}WHERE{}"));
     recorded(file, &json!({ "client": "guest", "outcome": "denied" }));
-    home.run("cert client tenant --role admin --database shop").unwrap();
-    home.run("database create shop").unwrap();
+    succeeds(&home.run("cert client tenant --role admin --database shop"));
+    succeeds(&home.run("database create shop"));
     recorded(
         file,
         &json!({ "client": "admin", "operation": "create", "database": "shop", "outcome": "ok" }),
     );
-    home.run("query --client tenant --database shop ASK{}").unwrap();
+    succeeds(&home.run("query --client tenant --database shop ASK{}"));
     recorded(
         file,
         &json!({ "client": "tenant", "operation": "query", "database": "shop", "outcome": "ok" }),
     );
-    home.run("query --client tenant ASK{}").unwrap_err();
+    error_of(&home.run("query --client tenant ASK{}"));
     recorded(file, &json!({ "client": "tenant", "database": "default", "outcome": "no_database" }));
-    home.run("database drop --client tenant --yes shop").unwrap_err();
+    error_of(&home.run("database drop --client tenant --yes shop"));
     recorded(file, &json!({ "client": "tenant", "outcome": "denied" }));
 
     let all = fs::read_to_string(file).unwrap();

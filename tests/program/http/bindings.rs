@@ -1,8 +1,9 @@
 //! Bound variables and deletes without a graph, over HTTP and on the command line.
 
-use crate::http::cluster::{Expect, Home, Server, numbers};
-use crate::http::federation::allowing;
-use crate::http::other_store::OtherStore;
+use super::federation::allowing;
+use super::other_store::OtherStore;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server};
 use reqwest::blocking::RequestBuilder;
 
 const NAMES: &str = "SELECT ?n { ?s <urn:name> ?n }";

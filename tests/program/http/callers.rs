@@ -1,8 +1,9 @@
 //! Who calls: rights that change during a request, what a request cannot choose, and what each
 //! caller holds.
 
-use crate::http::audit::recorded;
-use crate::http::cluster::{Expect, Home, Server, becomes, head_of, numbers};
+use super::audit::recorded;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, becomes, error_of, head_of, succeeds};
 use reqwest::Method;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ fn listed(beam: &Server, token: &str, what: &str) -> Vec<serde_json::Value> {
 fn a_revocation_ends_the_requests_that_have_begun() {
     let home = Home::small();
     let (root, writer) = (home.token("root --role admin"), home.token("ann --role writer"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let requests = [
         ("POST /store?default", "text/turtle", "<urn:a> <urn:p> 1 ."),
         ("POST /repositories/default/statements", "text/turtle", "<urn:a> <urn:p> 2 ."),
@@ -38,7 +39,7 @@ fn a_revocation_ends_the_requests_that_have_begun() {
         .map(|(target, media_type, rest)| (open_body(&beam, &writer, target, media_type), rest));
     becomes(requests.len(), || listed(&beam, &root, "requests").len());
 
-    home.run("token revoke ann").unwrap();
+    succeeds(&home.run("token revoke ann"));
     becomes(401, || beam.query("ASK {}").bearer_auth(&writer).reply().status);
     for (mut socket, rest) in open {
         // The gateway may have closed the connection already.
@@ -52,7 +53,7 @@ fn a_revocation_ends_the_requests_that_have_begun() {
 fn a_request_survives_a_copy_of_the_tokens_that_adds_rights() {
     let home = Home::small();
     let ann = home.token("ann --role writer --read urn:a --write urn:a");
-    let beam = home.serve_for(&ann, "");
+    let beam = home.serve("--tokens tokens.json");
     let mut upload = open_body(&beam, &ann, "POST /store?graph=urn:a", "text/turtle");
     becomes(1, || listed(&beam, &ann, "requests").len());
 
@@ -73,7 +74,7 @@ fn a_request_survives_a_copy_of_the_tokens_that_adds_rights() {
 fn a_commit_has_the_rights_of_its_moment() {
     let home = Home::small();
     let (root, wide) = (home.token("root --role admin"), home.token("ann --role admin"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let many_graphs =
         String::from_iter((0..300).map(|n| format!("GRAPH <urn:g:{n}> {{ <urn:a> <urn:p> 4 }} ")));
     let updates = [
@@ -91,7 +92,7 @@ fn a_commit_has_the_rights_of_its_moment() {
     assert_eq!(begin(&updates[2].0.replace(" 4 ", " 5 ")).commit(), 200);
     let transactions = updates.map(|(update, status)| (begin(update), update, status));
 
-    home.run("token revoke ann").unwrap();
+    succeeds(&home.run("token revoke ann"));
     let narrow = home.token("ann --role writer --read urn:a --write urn:a");
     becomes(200, || beam.query("ASK {}").bearer_auth(&narrow).reply().status);
     for (mut transaction, update, status) in transactions {
@@ -105,7 +106,7 @@ fn a_commit_has_the_rights_of_its_moment() {
 fn only_an_admin_reverts_linked_shapes() {
     let home = Home::small();
     let (root, writer) = (home.token("root --role admin"), home.token("ann --role writer"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let insert = |facts: &str| {
         beam.update(&format!("PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA {{ {facts} }}"))
     };
@@ -129,7 +130,7 @@ fn only_an_admin_reverts_linked_shapes() {
 fn odd_terms_need_an_option_and_then_survive_an_export() {
     let home = Home::small();
     let (root, writer) = (home.token("root --role admin"), home.token("ann --role writer"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let rows = "TX .\n# transaction 1.1\nA <http://ex.org/%zz[> <urn:p> \"1\"@a-b .\nA <urn:s> \
                 <urn:p> <urn:\u{85}> .\nTC .\n";
     let patch = |parameters: &str| {
@@ -139,7 +140,7 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
     patch("?odd-terms=keep").bearer_auth(&writer).expect(403);
     patch("?odd-terms=keep").bearer_auth(&root).expect(204);
 
-    let export = || BTreeSet::from_iter(home.run("export").unwrap().split('\n').map(str::to_owned));
+    let export = || BTreeSet::from_iter(succeeds(&home.run("export")).lines().map(str::to_owned));
     let stored = export();
     assert_eq!(stored.len(), 2);
     let gateway = format!("--url {} --token {root}", beam.url);
@@ -151,10 +152,10 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
         ("a.rdf", ""),
         ("b.nq", &gateway),
     ] {
-        home.run(&format!("export {file}")).unwrap();
+        succeeds(&home.run(&format!("export {file}")));
         beam.update("DROP ALL").bearer_auth(&root).expect(204);
-        home.run(&format!("load {file} {way}")).unwrap_err();
-        home.run(&format!("load {file} {way} --odd-terms keep")).unwrap();
+        error_of(&home.run(&format!("load {file} {way}")));
+        succeeds(&home.run(&format!("load {file} {way} --odd-terms keep")));
         assert_eq!(export(), stored, "{file}");
     }
 }
@@ -164,7 +165,7 @@ fn transactions_and_long_requests_are_listed_and_cancelled() {
     let home = Home::small();
     let [root, ann, bob] = ["root --role admin", "ann --role writer", "bob --role writer"]
         .map(|line| home.token(line));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let cancel = |found: &serde_json::Value, token: &str| {
         let path = format!("/api/queries/{}", found["id"].as_str().unwrap());
         beam.request(Method::DELETE, &path).bearer_auth(token).reply().status
@@ -177,12 +178,11 @@ fn transactions_and_long_requests_are_listed_and_cancelled() {
     assert_eq!((listed(&beam, &bob, "transactions").len(), cancel(&found, &bob)), (0, 404));
     let id = found["id"].as_str().unwrap();
     assert!(
-        home.run("status --queries")
-            .unwrap()
+        succeeds(&home.run("status --queries"))
             .lines()
             .any(|line| line.contains(id) && line.contains("ann"))
     );
-    assert!(home.run(&format!("cancel {id}")).unwrap().contains("the transaction of ann"));
+    assert!(succeeds(&home.run(&format!("cancel {id}"))).contains("the transaction of ann"));
     assert_eq!(transaction.commit(), 404);
 
     let mut upload = open_body(&beam, &ann, "POST /store?default", "text/turtle");
@@ -198,7 +198,7 @@ fn transactions_and_long_requests_are_listed_and_cancelled() {
 fn a_forbidden_row_ends_a_patch_at_once() {
     let home = Home::small();
     let confined = home.token("ann --role writer --read urn:a --write urn:a");
-    let beam = home.serve_for(&confined, "");
+    let beam = home.serve("--tokens tokens.json");
     let mut patch = open_body(&beam, &confined, "PATCH /store", "application/rdf-patch");
     let rows = "D <urn:s> <urn:p> <urn:o> <urn:forbidden> .\n".repeat(100);
     patch.write_all(format!("{:x}\r\n{rows}\r\n", rows.len()).as_bytes()).unwrap();
@@ -209,13 +209,13 @@ fn a_forbidden_row_ends_a_patch_at_once() {
 fn inferred_statements_end_at_the_time_limit_of_queries() {
     let home = Home::small();
     let (root, hasty) = (home.token("root --role admin"), home.token("ann --timeout 0.5"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let chain = String::from_iter(
         (0..6000).map(|n| format!("<urn:n:{n}> <urn:next> <urn:n:{}> .\n", n + 1)),
     );
     let transitive = "<urn:next> a <http://www.w3.org/2002/07/owl#TransitiveProperty> .";
     beam.put("default", chain + transitive).bearer_auth(&root).expect(204);
-    home.run("config set inference owl").unwrap();
+    succeeds(&home.run("config set inference owl"));
 
     let response = beam
         .get("/repositories/default/statements?pred=%3Curn:next%3E")
@@ -229,7 +229,7 @@ fn inferred_statements_end_at_the_time_limit_of_queries() {
 fn the_audit_file_has_the_selection_the_transaction_and_the_version() {
     let home = Home::small();
     let (root, stranger) = (home.token("root --role admin"), home.token("eve --database other"));
-    let beam = home.serve_for(&root, "--audit audit.jsonl --audit-text");
+    let beam = home.serve("--tokens tokens.json --audit audit.jsonl --audit-text");
     let file = &home.path("audit.jsonl");
     let before = beam.put("graph=urn:pay", numbers(2)).bearer_auth(&root).expect(201);
 

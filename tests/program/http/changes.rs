@@ -1,7 +1,10 @@
 //! The change feed over HTTP, and `beam changes`.
 
-use crate::http::cluster::{Expect, Home, Reply, Server, becomes, head_of, numbers, source};
-use crate::http::proxies::{installed, nginx};
+use super::proxies::{installed, nginx};
+use crate::inputs::{numbers, source};
+use crate::processes::{
+    Expect, Home, Reply, Server, becomes, error_of, head_of, one_node, succeeds,
+};
 use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder, skip};
 use beam_wire::Role;
@@ -136,7 +139,7 @@ fn without_places(patch: &str) -> String {
 
 #[test]
 fn pages_events_and_the_command_agree_and_resume() {
-    let home = Home::with_window(WINDOW);
+    let home = Home::of(one_node().with(|topology| topology.verdicts.window = WINDOW));
     let beam = home.dev();
     let first =
         update(&beam, "INSERT DATA { <urn:a> <urn:p> 1 . GRAPH <urn:g> { <urn:a> <urn:p> 2 } }");
@@ -158,7 +161,7 @@ fn pages_events_and_the_command_agree_and_resume() {
         &beam,
         &format!("INSERT DATA {{ [] <urn:p> {ODD} }} ; DELETE DATA {{ <urn:a> <urn:p> 1 }}"),
     );
-    home.run("config set prefix.ex http://example.org/").unwrap();
+    succeeds(&home.run("config set prefix.ex http://example.org/"));
     let long = "x".repeat(4000);
     for graph in ["one", "two"] {
         beam.put(
@@ -186,21 +189,17 @@ fn pages_events_and_the_command_agree_and_resume() {
     assert_eq!(text_of(&pages(&beam, &format!("after={first}&graph=urn:g&graph=urn:none"))), "");
     beam.get(&format!("/changes?after={place}&graph=urn:g")).refused(409, "other graphs");
 
-    home.run("database create copy").unwrap();
+    succeeds(&home.run("database create copy"));
     for way in [String::new(), format!("--url {}", beam.url)] {
-        let output = home.command(&format!("changes --after {place} {way}")).output().unwrap();
+        let output = home.run(&format!("changes --after {place} {way}"));
         let [printed, said] =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
         assert!(output.status.success() && without_places(&printed) == rows, "{said}");
         let resume = said.trim_end().rsplit_once("--after ").unwrap().1;
         assert!(printed.ends_with(&format!("# place {resume}\n")));
         for after in ["start", resume] {
-            std::fs::write(
-                home.path("all.rdfp"),
-                home.run(&format!("changes --after {after} {way}")).unwrap(),
-            )
-            .unwrap();
-            home.run("patch all.rdfp --database copy").unwrap();
+            home.write("all.rdfp", succeeds(&home.run(&format!("changes --after {after} {way}"))));
+            succeeds(&home.run("patch all.rdfp --database copy"));
         }
     }
     assert_eq!(
@@ -209,7 +208,7 @@ fn pages_events_and_the_command_agree_and_resume() {
     );
 
     let of_copy = Events::of(beam.get("/db/copy/changes"));
-    home.run("database drop copy --yes").unwrap();
+    succeeds(&home.run("database drop copy --yes"));
     assert_eq!(of_copy.problem()["status"], 404);
     let refuses = |path: &str, status, says: &str| {
         for accepted in ["application/rdf-patch", "text/event-stream"] {
@@ -245,17 +244,17 @@ fn pages_events_and_the_command_agree_and_resume() {
     let next = update(&beam, "INSERT DATA { <urn:next> <urn:p> 'x' }");
     assert!(behind.rows_until(&next).0.contains("A <urn:next>"));
     let quiet = home.path("quiet.rdfp").display().to_string();
-    let line = format!("exec \"$0\" changes --follow --url {} > {quiet}", beam.url);
-    let mut command = Process::spawn(home.0.script(&line).env_clear()).unwrap();
+    let line = format!("exec beam changes --follow --url {} > {quiet}", beam.url);
+    let mut command = Process::spawn(&mut home.shell(&line)).unwrap();
     becomes(true, || std::fs::read_to_string(&quiet).is_ok_and(|text| text.starts_with("# place")));
     command.signal(Signal::INT).unwrap();
     becomes(true, || command.exit_status().is_some());
-    home.run("patch quiet.rdfp").unwrap();
+    succeeds(&home.run("patch quiet.rdfp"));
 
-    home.run("erase --yes").unwrap();
+    succeeds(&home.run("erase --yes"));
     let old = format!("after version {} are", place.split('_').next().unwrap());
     refuses(&format!("/changes?after={place}"), 410, &old);
-    let said = home.run(&format!("changes --after {place}")).unwrap_err();
+    let said = error_of(&home.run(&format!("changes --after {place}")));
     assert!(said.contains("--after start") && !said.contains("Resume"), "{said}");
     refuses(&format!("/changes?after={place}"), 410, "after=start");
 }
@@ -306,7 +305,7 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     beam.get("/changes?timeout=0.1").bearer_auth(&own).refused(429, "at most 16 change feeds");
     beam.query("ASK {}").bearer_auth(&own).expect(200);
     drop(more);
-    home.run("token revoke own").unwrap();
+    succeeds(&home.run("token revoke own"));
     assert_eq!(followed.problem()["status"], 401);
     update(&all, "INSERT DATA { GRAPH <urn:own> { <urn:s> <urn:p> 'd' } }");
     assert!(head_of(&mut waiting).starts_with("HTTP/1.1 401"));
@@ -362,11 +361,8 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
     let Some(program) = installed("nginx") else { return skip("nginx", "it is not installed") };
     let nodes = TopologyBuilder::new(&["va", "or", "ie"])
         .everywhere("all", &[Role::Log, Role::View, Role::Api]);
-    let home = Home::of(nodes);
+    let home = Home::of(nodes).certified();
     let address = free_address().unwrap();
-    for command in ["cert ca", "cert node", "cert client --role admin admin"] {
-        home.run(command).unwrap();
-    }
     let token = home.token("copy --role writer");
     let script = |arguments: &[&str]| {
         let mut command = Command::new(source("tests/clients/changes.sh"));
@@ -374,16 +370,14 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
             .args(arguments)
             .env("BEAM_URL", format!("http://{address}"))
             .env("BEAM_TOKEN", &token);
-        command.env("TMPDIR", home.path(""));
+        command.env("TMPDIR", home.directory());
         command
     };
     if script(&["check"]).status().unwrap().code() == Some(77) {
         return skip("the follower of the change feed", "it needs eventsource and rdflib");
     }
 
-    let node = |name| {
-        Process::spawn(&mut home.command(&format!("node --name all-{name} --data {name}"))).unwrap()
-    };
+    let node = |name| home.spawn(&format!("node --name all-{name} --data {name}"));
     let [mut first_datacenter, _or, _ie] = ["va", "or", "ie"].map(node);
     let ports = [(); 2].map(|()| free_address().unwrap());
     let gateway = |port| {
@@ -408,9 +402,8 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
         .map(|file| home.path(file).display().to_string());
     let _follower = Process::spawn(&mut script(&["follow", &copy])).unwrap();
     let line =
-        format!("exec \"$0\" changes --after start --follow --url http://{address} > {printed}");
-    let mut command =
-        Process::spawn(home.0.script(&line).env_clear().env("BEAM_TOKEN", &token)).unwrap();
+        format!("exec beam changes --after start --follow --url http://{address} > {printed}");
+    let mut command = Process::spawn(home.shell(&line).env("BEAM_TOKEN", &token)).unwrap();
     let read = |file: &String| std::fs::read_to_string(file).unwrap_or_default();
     let copies_arrive_at = |mark: &str| {
         becomes(204, || {
@@ -442,7 +435,7 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
     });
     copies_arrive_at("ended");
 
-    home.run("export export.nq --datacenter ie").unwrap();
+    succeeds(&home.run("export export.nq --datacenter ie"));
     command.signal(Signal::INT).unwrap();
     becomes(true, || command.exit_status().is_some());
     assert!(command.output().contains("Resume with --after 1."), "{command}");

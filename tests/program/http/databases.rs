@@ -1,7 +1,8 @@
 //! Several databases: their routes, Fuseki's URLs, the rights of tokens, and that nothing of one
 //! shows in another.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, Server, becomes, numbers};
+use crate::inputs::{ENDLESS, numbers};
+use crate::processes::{Expect, Home, Server, becomes, error_of, succeeds};
 use reqwest::Method;
 use reqwest::blocking::RequestBuilder;
 use serde_json::{Value, json};
@@ -181,17 +182,18 @@ fn nothing_is_carried_into_another_database(beam: &Server) {
 
 fn commands_take_the_option_or_the_url(home: &Home, beam: &Server) {
     let url = &beam.url;
-    std::fs::write(home.path("more.ttl"), "<urn:a> <urn:p> 8 .").unwrap();
-    home.run(&format!("load --url {url} --database blog more.ttl")).unwrap();
-    home.run(&format!("update --url {url}/db/blog/update INSERT{{<urn:a><urn:p>9}}WHERE{{}}"))
-        .unwrap();
+    home.write("more.ttl", "<urn:a> <urn:p> 8 .");
+    succeeds(&home.run(&format!("load --url {url} --database blog more.ttl")));
+    succeeds(
+        &home.run(&format!("update --url {url}/db/blog/update INSERT{{<urn:a><urn:p>9}}WHERE{{}}")),
+    );
     assert_eq!(beam.post("/db/blog", QUERY, OBJECTS).rows(), "7 8 9");
 
     let mut query =
         home.command(&format!("query --url {url} --output csv SELECT(SUM(?o)AS?n){{?s?p?o}}"));
     assert_eq!(query.env("BEAM_DATABASE", "blog").output().unwrap().stdout, b"n\r\n17\r\n");
     let refusal =
-        |options: &str| home.run(&format!("query --url {url}{options} ASK{{}}")).unwrap_err();
+        |options: &str| error_of(&home.run(&format!("query --url {url}{options} ASK{{}}")));
     assert!(refusal("/db/blog --database shop").contains("omit one"));
     assert!(refusal(" --database nowhere").contains("no database `nowhere`"));
 }
@@ -206,10 +208,8 @@ fn a_token_reaches_only_its_databases() {
         all: home.token("all --all-databases"),
         catalog: home.token("catalog --role writer --database shop --read urn:catalog"),
     };
-    let beam =
-        Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl"))
-            .serving();
-    let list: Value = serde_json::from_str(&home.run("token list --output json").unwrap()).unwrap();
+    let beam = home.serve("--public --audit audit.jsonl");
+    let list: Value = home.json("token list");
     let granted = [0, 1, 2].map(|place| list["tokens"][place]["databases"].clone());
     assert_eq!(
         granted,
@@ -222,13 +222,13 @@ fn a_token_reaches_only_its_databases() {
 
     beam.get("/db/shop").refused(401, "no public database `shop`");
     beam.get("/db/nowhere").refused(401, "no public database `nowhere`");
-    home.run("token create public --anonymous --database shop").unwrap();
+    succeeds(&home.run("token create public --anonymous --database shop"));
     becomes(200, || beam.get("/db/shop").reply().status);
     beam.query("ASK {}").expect(401);
     assert_eq!(names(beam.get(DATASETS)), "/shop");
     drop_database(&beam, "shop").expect(401);
 
-    let audit = std::fs::read_to_string(home.path("audit.jsonl")).unwrap();
+    let audit = home.read("audit.jsonl");
     let lines: Vec<Value> =
         audit.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     for (path, database) in

@@ -1,8 +1,8 @@
 //! What an endpoint receives for SERVICE, and what becomes of its answers.
 
-use crate::http::cluster::{Expect, Home, Server};
-use crate::http::federation::allowing;
-use crate::http::other_store::{OtherStore, ROWS_MAX};
+use super::federation::allowing;
+use super::other_store::{OtherStore, ROWS_MAX};
+use crate::processes::{Expect, Home, Server};
 use reqwest::blocking::RequestBuilder;
 use serde_json::{Value, json};
 

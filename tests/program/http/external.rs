@@ -1,9 +1,10 @@
 //! Other programs against the gateway: RDF clients, a browser, Prometheus. `.ci/install` installs
 //! them.
 
-use crate::http::cluster::{BEAM, Expect, Home, Server, is_installed, source};
+use crate::inputs::source;
+use crate::processes::{BEAM, Expect, Home, Server, is_installed, succeeds};
 use beam_server::local::ports::free_address;
-use beam_testbed::{Process, skip};
+use beam_testbed::skip;
 use std::process::Command;
 
 /// The exit code of a script that lacks what it tests.
@@ -81,8 +82,9 @@ fn shapely_and_pyproj() {
 #[ignore = ".ci/long clients"]
 fn mcp() {
     let home = Home::small();
-    let beam = Server::start(&mut home.command("dev --http 127.0.0.1:0 --mcp-writes")).serving();
-    beam.put("default", std::fs::read(source("node/program/cli/src/demo/sample.ttl")).unwrap()).expect(204);
+    let beam = home.start("dev", "--mcp-writes");
+    beam.put("default", std::fs::read(source("node/program/cli/src/demo/sample.ttl")).unwrap())
+        .expect(204);
     let token = home.token("assistant --role writer");
     let guarded = home.gateway("--tokens tokens.json --mcp-writes");
     let settings = [("BEAM_URL", &guarded.url), ("BEAM_TOKEN", &token)];
@@ -123,7 +125,7 @@ fn yasgui() {
 fn jena() {
     let home = Home::small();
     let _cluster = with_sample(&home);
-    home.run("database create shop").unwrap();
+    succeeds(&home.run("database create shop"));
     run_script(
         "tests/clients/jena.sh",
         &home,
@@ -196,10 +198,10 @@ fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
         return skip("the web page", "it needs node and chromium");
     }
     let (home, files_url) = (Home::replicated(), format!("http://{}", free_address().unwrap()));
-    home.configure(&format!("[federation]\nallow = ['{files_url}']"));
+    home.append("topology.toml", format!("[federation]\nallow = ['{files_url}']"));
     let beam = with_sample(&home);
     let backup = format!("backup file://{} --follow", home.path("backup").display());
-    let _backup = is_chosen("admin").then(|| Process::spawn(&mut home.command(&backup)).unwrap());
+    let _backup = is_chosen("admin").then(|| home.spawn(&backup));
     let token = home.token("own --role writer --read urn:test:own");
     let of_shop = home.token("shop --database shop");
     let guarded = home.gateway("--tokens tokens.json");

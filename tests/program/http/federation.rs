@@ -1,7 +1,8 @@
 //! SERVICE and LOAD, against servers of the tests on loopback.
 
-use crate::http::cluster::{Expect, Home, Server, numbers};
-use crate::http::other_store::OtherStore;
+use super::other_store::OtherStore;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, succeeds};
 use sparesults::{QueryResultsFormat, QueryResultsParser, SliceQueryResultsParserOutput};
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ const COUNT: &str = "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }";
 
 pub fn allowing(prefixes: &[&str], settings: &str) -> (Home, Server) {
     let home = Home::small();
-    home.configure(&format!("[federation]\nallow = {prefixes:?}\n{settings}"));
+    home.append("topology.toml", format!("[federation]\nallow = {prefixes:?}\n{settings}"));
     let beam = home.dev();
     (home, beam)
 }
@@ -91,7 +92,7 @@ fn credentials_do_not_follow_a_redirect() {
     let credential =
         format!("[[federation.credential]]\nprefix = '{url}/to'\nauthorization_file = 'secret'");
     let (home, beam) = allowing(&[&url], &format!("networks = ['127.0.0.1/32']\n{credential}"));
-    std::fs::write(home.path("secret"), "Bearer sesame\r\n").unwrap();
+    home.write("secret", "Bearer sesame\r\n");
     assert_eq!(beam.query(&service(&format!("{url}/to?/sparql"))).rows(), "0");
     assert_eq!(
         Vec::from_iter(other.take_requests().iter().map(|head| head.contains("Bearer sesame"))),
@@ -103,7 +104,7 @@ fn credentials_do_not_follow_a_redirect() {
 fn bindings_go_in_batches_and_stay_text() {
     let other = OtherStore::with(&(numbers(2500) + r#"<x:s> <urn:p> "a \" } \\u0022 \n # b" ."#));
     let (home, beam) = allowing(&[&other.url], "");
-    home.run(&format!("load {}/to?/all.ttl", other.url)).unwrap();
+    succeeds(&home.run(&format!("load {}/to?/all.ttl", other.url)));
     other.take_requests();
     let joined = format!("?s <urn:p> ?o SERVICE <{}/sparql> {{ ?t <urn:p> ?o }}", other.url);
     assert_eq!(

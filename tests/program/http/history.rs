@@ -1,10 +1,10 @@
 //! The past over HTTP: reads by time, the history with the names of tokens, differences and
 //! reverts.
 
-use crate::http::cluster::{Expect, Home, Server};
+use crate::inputs::zip;
+use crate::processes::{Expect, Home, Server};
 use reqwest::Method;
 use serde_json::{Value, json};
-use std::io::{Cursor, Write};
 
 #[test]
 fn tokens_are_writers_and_undo_only_within_their_rights() {
@@ -101,14 +101,7 @@ fn tokens_are_writers_and_undo_only_within_their_rights() {
 
 fn an_uploaded_archive_is_a_load(beam: &Server) {
     let zipped = |second: &str| {
-        let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for (name, content) in
-            [("a.n3", "_:b <urn:z> 1 ."), ("README.md", "# Hello"), ("more/b", second)]
-        {
-            archive.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
-            archive.write_all(content.as_bytes()).unwrap();
-        }
-        archive.finish().unwrap().into_inner()
+        zip(&[("a.n3", "_:b <urn:z> 1 ."), ("README.md", "# Hello"), ("more/b", second)])
     };
     let form = |name: &str, content: &[u8]| {
         let head =

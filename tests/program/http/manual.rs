@@ -1,7 +1,8 @@
 //! Runs the examples of pages in docs/.
 
-use crate::http::cluster::{Expect, Home, source};
-use crate::http::other_store::OtherStore;
+use super::other_store::OtherStore;
+use crate::inputs::source;
+use crate::processes::{Expect, Home};
 
 /// `toml` is added to the topology, `turtle` is stored, `sh` and `sparql` are run, and `csv` is the
 /// answer of the query before it. Turtle that begins with a comment is the file of that name. A
@@ -13,14 +14,14 @@ fn run(page: &str, adapt: impl Fn(String) -> String) {
     );
     let home = Home::small();
     for (_, settings) in blocks.iter().filter(|(language, _)| *language == "toml") {
-        home.configure(settings);
+        home.append("topology.toml", settings);
     }
     let beam = home.dev();
     let mut answer = None;
     for (language, code) in blocks {
         match language {
             "turtle" if code.starts_with("# ") => {
-                std::fs::write(home.path(code[2..].lines().next().unwrap()), code).unwrap()
+                home.write(code[2..].lines().next().unwrap(), code)
             }
             "turtle" => assert!(
                 beam.post("/store?default", "text/turtle", code).reply().status < 300,
@@ -32,7 +33,7 @@ fn run(page: &str, adapt: impl Fn(String) -> String) {
                         .strip_prefix("beam ")
                         .map(|own| own.split_once(" # ").unwrap_or((own, "")))
                         .unwrap();
-                    let output = home.command(&command.replace('\'', "")).output().unwrap();
+                    let output = home.run(&command.replace('\'', ""));
                     assert_eq!(
                         output.status.code(),
                         Some(comment.starts_with("fails").into()),

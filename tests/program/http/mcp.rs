@@ -1,8 +1,9 @@
 //! `/mcp`: the protocol, the tools and their rights. `external.rs` runs the official SDK.
 
-use crate::http::audit::recorded;
-use crate::http::cluster::{Expect, Home, Server, becomes, numbers};
-use crate::http::other_store::OtherStore;
+use super::audit::recorded;
+use super::other_store::OtherStore;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, becomes, succeeds};
 use reqwest::blocking::RequestBuilder;
 use serde_json::{Value, json};
 
@@ -77,8 +78,7 @@ fn assistants_explore_and_write_with_their_rights() {
     let admin = home.token("root --role admin --federate");
     let writer = home.token("editor --role writer --write http://example.org/open");
     let reader = home.token("guest --read http://example.org/open");
-    let line = "serve --listen 127.0.0.1:0 --public --mcp-writes --audit audit.jsonl --audit-text";
-    let beam = Server::start(&mut home.command(line)).serving();
+    let beam = home.serve("--public --mcp-writes --audit audit.jsonl --audit-text");
     beam.post("/db/default/data", "application/trig", DATA).bearer_auth(&admin).expect(200);
     beam.put("graph=urn:numbers", numbers(3000)).bearer_auth(&admin).expect(201);
 
@@ -188,8 +188,8 @@ fn explores(home: &Home, client: Assistant<'_>) {
         "<urn:p>\t3000\n",
     ];
     assert!(!client.gets("schema", json!({ "language": "de" }), &tables).contains("GeoSPARQL"));
-    home.run("index add spatial --predicate geo:asWKT").unwrap();
-    home.run("config set spatial-relations true").unwrap();
+    succeeds(&home.run("index add spatial --predicate geo:asWKT"));
+    succeeds(&home.run("config set spatial-relations true"));
     let spatial = [
         "PREFIX geof: ",
         "spatial index for geo:asWKT\n",
@@ -205,8 +205,9 @@ fn explores(home: &Home, client: Assistant<'_>) {
 
     for change in [None, Some("words"), Some("stemmed"), Some("keyword")] {
         if let Some(analyzer) = change {
-            home.run(&format!("index add text --predicate rdfs:label --analyzer {analyzer}"))
-                .unwrap();
+            succeeds(
+                &home.run(&format!("index add text --predicate rdfs:label --analyzer {analyzer}")),
+            );
         }
         let first = "types\nex:q1 (\"Coffee house\")\t\"Café\"@fr\tex:c1 (\"Place\")\n";
         client.gets("search", json!({ "text": "CAFE" }), &[first, "ex:q2\t", "ex:q4\t"]);
@@ -348,7 +349,7 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
         &["inserted 0, deleted 1"],
     );
 
-    home.run("database create shop").unwrap();
+    succeeds(&home.run("database create shop"));
     let in_shop = Assistant { path: "/db/shop/mcp", ..admin };
     Assistant { path: "/db/shop/mcp", ..reader }.request("ping", json!({})).refused(404, "shop");
     Assistant { path: "/db/none/mcp", ..admin }.request("ping", json!({})).refused(404, "none");
@@ -362,8 +363,11 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
         client.gets("query", ask(), &["true"]);
 
         let revert = format!("{} --yes", done.split_once("beam ").unwrap().1);
-        assert!(home.run(&revert).is_err(), "the second update has stated the facts again");
-        home.run(&format!("{revert} --force")).unwrap();
+        assert!(
+            !home.run(&revert).status.success(),
+            "the second update has stated the facts again"
+        );
+        succeeds(&home.run(&format!("{revert} --force")));
         client.gets("query", ask(), &["false"]);
         let version = done.split_whitespace().nth(1).unwrap();
         client.gets(

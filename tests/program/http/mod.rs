@@ -1,7 +1,5 @@
 //! The gateway as users meet it: real processes, real sockets, and the clients that are installed.
 
-#![allow(clippy::disallowed_methods, reason = "these tests run processes, in real time")]
-
 mod access;
 mod administration;
 mod answers;
@@ -9,7 +7,6 @@ mod audit;
 mod bindings;
 mod callers;
 mod changes;
-mod cluster;
 mod databases;
 mod endpoints;
 mod external;
@@ -37,5 +34,6 @@ mod space;
 mod store;
 mod teams;
 mod telemetry;
+mod transaction;
 mod w3c;
 mod writes;

@@ -1,6 +1,6 @@
 //! The health checks of nodes that run as processes, and find each other by a host name.
 
-use crate::http::cluster::{BEAM, Expect, Home, Server, becomes};
+use crate::processes::{Expect, Home, Server, becomes, error_of, succeeds, without_dns};
 use beam_control::telemetry::traces::plain_http;
 use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder};
@@ -11,11 +11,7 @@ use std::time::Duration;
 #[test]
 fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
     let home = home_with_host_names();
-    let start = |name: &str| {
-        Server::start(
-            &mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")),
-        )
-    };
+    let start = |name| start_node(&home, name);
     let status = |node: &Server| node.get("/health").reply().status;
     let lacks_log =
         |node: &Server| node.get("/health").expect(503).text().contains("the log cannot be read");
@@ -31,8 +27,8 @@ fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
     for node in [&first, &second, &view] {
         becomes(200, || status(node));
     }
-    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
-    assert!(home.run("log members").unwrap().contains("log-or"));
+    succeeds(&home.run("update INSERT{<urn:s><urn:p>1}WHERE{}"));
+    assert!(succeeds(&home.run("log members")).contains("log-or"));
 
     // A view that has caught up still serves recent reads without a quorum. One that starts cannot
     // know what it lacks.
@@ -53,14 +49,10 @@ fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
     let home = home_with_host_names();
     let (strict, patient) =
         (home.token("strict --max-age 1ms"), home.token("patient --max-age 1h"));
-    let start = |name: &str| {
-        Server::start(
-            &mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")),
-        )
-    };
+    let start = |name| start_node(&home, name);
     let (_first, second, view) = (start("log-va"), start("log-or"), start("view-va"));
     becomes(200, || view.get("/health").reply().status);
-    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
+    succeeds(&home.run("update INSERT{<urn:s><urn:p>1}WHERE{}"));
 
     let gateway = home.gateway("--tokens tokens.json");
     let get = |token: &str, more: &str| {
@@ -69,9 +61,7 @@ fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
     assert!(get(&strict, "").expect(200).text().contains("true"));
     get(&strict, "max-age=soon").refused(400, "such as 500ms");
     get(&strict, "at=1.1&max-age=1s").refused(400, "only one of them");
-    assert!(
-        home.run("query --at 1.1 --max-age 1s ASK{}").unwrap_err().contains("only one of them")
-    );
+    assert!(error_of(&home.run("query --at 1.1 --max-age 1s ASK{}")).contains("only one of them"));
 
     drop(second);
     for (token, more) in [
@@ -88,42 +78,32 @@ fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
         get(token, more).expect(503);
     }
     gateway.get("/store?default&max-age=1h").bearer_auth(&strict).expect(200);
-    let ask_with = |token: &str| {
-        home.run(
-            format!("query --timeout 1 ASK{{}} --url http://{} --token {token}", gateway.address())
-                .as_str(),
-        )
-    };
-    assert_eq!((ask_with(&patient).as_deref(), ask_with(&strict).is_ok()), (Ok("true"), false));
-    for way in [String::new(), format!("--url http://{} --token {strict}", gateway.address())] {
-        let ask =
-            |age: &str| home.run(format!("query --timeout 1 --max-age {age} ASK{{}} {way}").trim());
-        assert_eq!((ask("1h").as_deref(), ask("1ms").is_ok()), (Ok("true"), false), "{way}");
+    let url = &gateway.url;
+    let ask = |options: &str| home.run(&format!("query --timeout 1 ASK{{}} {options}"));
+    assert_eq!(succeeds(&ask(&format!("--url {url} --token {patient}"))), "true\n");
+    error_of(&ask(&format!("--url {url} --token {strict}")));
+    for way in [String::new(), format!("--url {url} --token {strict}")] {
+        assert_eq!(succeeds(&ask(&format!("--max-age 1h {way}"))), "true\n", "{way}");
+        error_of(&ask(&format!("--max-age 1ms {way}")));
     }
+}
+
+fn start_node(home: &Home, name: &str) -> Server {
+    let line = format!("node --name {name} --data {name} --metrics 127.0.0.1:0");
+    Server::start(&mut home.command(&line))
 }
 
 /// Two voters and a view, all at `localhost`, in a file as Windows PowerShell saves it.
 fn home_with_host_names() -> Home {
     let nodes = TopologyBuilder::new(&["va", "or"]).everywhere("log", &[Role::Log]);
-    let mut topology =
-        nodes.node("view-va", "va", &[Role::View, Role::Api]).build_on_loopback().unwrap();
-    topology.verdicts.slots_log2 = 16;
-    topology.zone = "beam.invalid".into();
+    let mut topology = without_dns(nodes.node("view-va", "va", &[Role::View, Role::Api]));
     for node in &mut topology.nodes {
         let port = free_address().unwrap().port();
         node.address = Address::Host { name: "localhost".into(), port };
     }
-    let home = Home(beam_testbed::Home::new(BEAM, &topology).unwrap());
-    let text =
-        format!("\u{FEFF}{}", beam_testbed::to_toml(&topology).unwrap().replace('\n', "\r\n"));
-    std::fs::write(
-        home.path("topology.toml"),
-        Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)),
-    )
-    .unwrap();
-    for command in ["cert ca", "cert node", "cert client --role admin admin"] {
-        home.run(command).unwrap();
-    }
+    let home = Home::with_topology(&topology).certified();
+    let text = format!("\u{FEFF}{}", home.read("topology.toml").replace('\n', "\r\n"));
+    home.write("topology.toml", Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)));
     home
 }
 
@@ -147,10 +127,9 @@ fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
 #[test]
 fn a_node_is_not_live_once_a_restart_would_cure_it() {
     let home = home_with_host_names();
-    let list_of_views = home.path("data/view/holdings.json");
+    let list_of_views = home.path("view-va/view/holdings.json");
     std::fs::create_dir_all(&list_of_views).unwrap();
-    let node =
-        Server::start(&mut home.command("node --name view-va --data data --metrics 127.0.0.1:0"));
+    let node = start_node(&home, "view-va");
     becomes(true, || node.process.output().contains("runs without its views"));
     node.get("/health/live").expect(200);
 

@@ -1,6 +1,6 @@
 //! An answer that lacks rows for their geometries says so, by every route.
 
-use crate::http::cluster::{Expect, Home, Server};
+use crate::processes::{Expect, Home, Server};
 use std::io::Read;
 
 const PREFIXES: &str = "PREFIX geo: <http://www.opengis.net/ont/geosparql#> \
@@ -104,14 +104,13 @@ fn a_long_result_has_the_notice_at_its_end_and_commands_print_it() {
         }
     }
 
-    let added = home.command("index add spatial --predicate geo:asWKT").output().unwrap();
+    let added = home.run("index add spatial --predicate geo:asWKT");
     assert!(
         String::from_utf8(added.stderr)
             .unwrap()
             .contains("cannot place 1 object on the earth. It is \"-->")
     );
-    let listed: serde_json::Value =
-        serde_json::from_str(&home.run("index list --output json").unwrap()).unwrap();
+    let listed: serde_json::Value = home.json("index list");
     assert_eq!(listed["indexes"][0]["unusable"]["count"], 1);
 }
 

@@ -1,7 +1,7 @@
 //! A server on loopback that answers queries with Oxigraph's engine, serves its facts as a file,
 //! and misbehaves on request.
 
-use crate::http::cluster::head_of;
+use crate::processes::head_of;
 use oxrdf::Dataset;
 use oxrdfio::{RdfFormat, RdfParser};
 use sparesults::{QueryResultsFormat, QueryResultsSerializer};

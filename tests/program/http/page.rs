@@ -1,7 +1,8 @@
 //! What the web page asks the gateway besides SPARQL: plans, running queries, settings, and the
 //! graphs that an update empties.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, Server, becomes, numbers};
+use crate::inputs::{ENDLESS, numbers};
+use crate::processes::{Expect, Home, Server, becomes};
 use beam_testbed::Process;
 use reqwest::Method;
 use serde_json::{Value, json};

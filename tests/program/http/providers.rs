@@ -1,9 +1,10 @@
 //! The recipes of docs/deploy/sign-on.md, with JWTs that are shaped like those of each provider.
 //! The keys come from a file.
 
-use crate::http::cluster::{Expect, Home, Server, becomes, source};
-use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use crate::inputs::read_source;
+use crate::processes::{Expect, Home, Server, becomes, error_of, succeeds};
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde_json::{Value, json};
 
 /// What a provider issues for an editor, and the changes for which that is refused, each with a
@@ -124,7 +125,7 @@ fn home_with_keys() -> Home {
         "crv": "Ed25519",
         "x": BASE64_URL_SAFE_NO_PAD.encode(key().public_key()),
     });
-    std::fs::write(home.path("keys.json"), json!({ "keys": [public] }).to_string()).unwrap();
+    home.write("keys.json", json!({ "keys": [public] }).to_string());
     home
 }
 
@@ -157,8 +158,7 @@ fn refusal(beam: &Server, token: &str) -> String {
 
 /// The arguments of a command in the recipe below a heading.
 fn arguments(heading: &str, command: &str) -> String {
-    let manual =
-        std::fs::read_to_string(source("docs/deploy/sign-on.md")).unwrap().replace("\\\n", "");
+    let manual = read_source("docs/deploy/sign-on.md").replace("\\\n", "");
     let (_, recipe) = manual.split_once(&format!("\n## {heading}\n")).unwrap();
     let line = recipe.lines().find_map(|line| line.strip_prefix(command)).unwrap();
     Vec::from_iter(line.split_whitespace()).join(" ")
@@ -192,8 +192,8 @@ fn each_recipe_admits_an_editor_and_says_what_other_tokens_lack() {
 fn each_recipe_tells_mcp_clients_its_scopes() {
     let home = home_with_keys();
     let _cluster = home.dev();
-    std::fs::write(home.path("client.secret"), "secret\n").unwrap();
-    let provider = crate::http::other_store::OtherStore::with("");
+    home.write("client.secret", "secret\n");
+    let provider = super::other_store::OtherStore::with("");
     home.token(&format!("staff --issuer {} --audience beam --all-accounts", provider.url));
 
     let expected =
@@ -272,6 +272,6 @@ fn an_audience_that_all_clients_have_needs_the_name_of_one() {
     let home = home_with_keys();
     let create = "token create staff --issuer urn:issuer --audience account --jwks keys.json \
                   --claim /groups=staff";
-    assert!(home.run(create).unwrap_err().contains("--claim /azp=ID"));
-    home.run(&format!("{create} --claim /azp=beam-page")).unwrap();
+    assert!(error_of(&home.run(create)).contains("--claim /azp=ID"));
+    succeeds(&home.run(&format!("{create} --claim /azp=beam-page")));
 }

@@ -1,8 +1,8 @@
 //! Behind Debian's nginx and HAProxy with their defaults, and what they rely on: health checks,
 //! draining, and HTTP/1.0.
 
-use crate::http::cluster::{Expect, Home, Server, becomes, numbers};
-use beam_control::telemetry::traces::plain_http;
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, becomes, http_client};
 use beam_server::local::ports::free_address;
 use beam_testbed::{Process, skip};
 use rustix::process::Signal;
@@ -47,9 +47,9 @@ pub fn nginx(
              server {{ listen {address}; {locations} }}
          }}"
     );
-    std::fs::write(home.path("nginx.conf"), configuration).unwrap();
+    home.write("nginx.conf", configuration);
     start(
-        Command::new(program).arg("-p").arg(home.path("")).args([
+        Command::new(program).arg("-p").arg(home.directory()).args([
             "-e",
             "stderr",
             "-c",
@@ -61,7 +61,7 @@ pub fn nginx(
 
 /// The lines of a result that a client takes for complete.
 fn complete_lines(url: &str, form: &str) -> Option<usize> {
-    let client = plain_http().no_proxy().build().unwrap();
+    let client = http_client();
     let request = client.post(format!("{url}/sparql?format=csv")).body(form.to_owned());
     let response =
         request.header("content-type", "application/x-www-form-urlencoded").send().ok()?;
@@ -81,7 +81,7 @@ fn behind_nginx_a_result_is_whole_or_an_error() {
     let home = Home::small();
     let plain = home.dev();
     plain.put("default", numbers(1000)).expect(204);
-    home.certify();
+    home.certify_https();
     let tls = home.gateway("--tls-cert https.pem --tls-key https.key");
     let address = free_address().unwrap();
     let locations = format!(
@@ -128,7 +128,7 @@ fn behind_haproxy_a_gateway_stops_without_a_failed_request() {
         staying.address(),
         leaving.address(),
     );
-    std::fs::write(home.path("haproxy.cfg"), configuration).unwrap();
+    home.write("haproxy.cfg", configuration);
     let _haproxy =
         start(Command::new(haproxy).arg("-db").arg("-f").arg(home.path("haproxy.cfg")), address);
     let passed_checks = || {
@@ -155,7 +155,7 @@ fn begin_upload(beam: &Server) -> TcpStream {
     let head = "PUT /store?graph=urn:g HTTP/1.1\r\nHost: localhost\r\nContent-Type: \
                 text/turtle\r\nContent-Length: 19";
     let mut socket = beam.send(&format!("{head}\r\nExpect: 100-continue\r\n\r\n<urn:a> "));
-    assert_eq!(crate::http::cluster::head_of(&mut socket), "HTTP/1.1 100 Continue");
+    assert_eq!(crate::processes::head_of(&mut socket), "HTTP/1.1 100 Continue");
     socket
 }
 

@@ -1,7 +1,8 @@
 //! Anonymous callers, and gateways behind a proxy.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, Server, becomes, numbers};
-use crate::http::other_store::OtherStore;
+use super::other_store::OtherStore;
+use crate::inputs::{ENDLESS, numbers};
+use crate::processes::{Expect, Home, Server, becomes, error_of, succeeds};
 use reqwest::Method;
 
 const EVERYTHING: &str = "SELECT DISTINCT ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
@@ -11,7 +12,7 @@ const ORIGIN: &str = "https://editor.test";
 fn everybody_reads_the_present_and_nothing_else() {
     let home = Home::small();
     let other = OtherStore::with("<urn:s> <urn:p> 'remote' .");
-    home.configure(&format!("[federation]\nallow = [\"{}/sparql\"]", other.url));
+    home.append("topology.toml", format!("[federation]\nallow = [\"{}/sparql\"]", other.url));
     let open = home.dev();
     let past = open.put("graph=urn:catalog", "<urn:s> <urn:p> 'withdrawn' .").expect(201);
     open.put("graph=urn:catalog", "<urn:s> <urn:p> 'public' .").expect(204);
@@ -157,7 +158,7 @@ fn an_anonymous_token_chooses_the_graphs(home: &Home, beam: &Server) {
     beam.get("/store?graph=urn:catalog").expect(200);
     beam.get("/store?graph=urn:staff").refused(401, "urn:staff");
 
-    home.run("token revoke public").unwrap();
+    succeeds(&home.run("token revoke public"));
     becomes(401, || beam.query(EVERYTHING).reply().status);
     assert_eq!(home.gateway("--public").query(EVERYTHING).reply().status, 401, "after a restart");
     home.token("public --anonymous --read urn:catalog");
@@ -238,7 +239,7 @@ fn unsafe_options_are_refused() {
         ("token create a --issuer urn:id --audience beam --jwks topology.toml", "topology.toml"),
     ];
     for (line, says) in table {
-        let error = home.run(line).unwrap_err();
+        let error = error_of(&home.run(line));
         assert!(error.contains(says), "{line}: {error}");
     }
     assert!(!home.path("tokens.json").exists());

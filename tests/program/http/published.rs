@@ -1,6 +1,6 @@
 //! Uploads and updates of data as it is published: with contexts elsewhere, odd terms and RDF-star.
 
-use crate::http::cluster::{Expect, Home, Server};
+use crate::processes::{Expect, Home, Server, succeeds};
 use beam_rdf::write::BinaryRdf;
 use beam_wire::Term;
 use reqwest::Method;
@@ -44,20 +44,19 @@ fn an_upload_finds_its_context_without_a_connection() {
     form(&beam, "", &[("z.json", &context("urn:only"))]).refused(400, "only a context");
     assert_eq!(beam.query(OBJECTS).rows(), "urn:copy,Ada");
 
-    std::fs::write(home.path("c.json"), context("urn:stored")).unwrap();
-    home.run("config set context.https://e.org/c c.json").unwrap();
+    home.write("c.json", context("urn:stored"));
+    succeeds(&home.run("config set context.https://e.org/c c.json"));
     form(&beam, "", &files[..1]).expect(204);
     assert_eq!(beam.query(OBJECTS).rows(), "urn:stored,Ada");
 
     // A token that may not read the settings gets their contexts, too.
     let token = home.token("narrow --role writer --read urn:g --write urn:g");
-    std::fs::write(home.path("a.jsonld"), files[0].1).unwrap();
+    home.write("a.jsonld", files[0].1);
     let gateway = home.gateway("");
-    home.run(&format!(
+    succeeds(&home.run(&format!(
         "load a.jsonld --graph urn:g --url http://{} --token {token}",
         gateway.address()
-    ))
-    .unwrap();
+    )));
     assert_eq!(
         gateway.query("SELECT ?p { GRAPH <urn:g> { ?s ?p ?o } }").bearer_auth(&token).rows(),
         "urn:stored"

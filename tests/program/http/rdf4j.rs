@@ -1,6 +1,7 @@
 //! The RDF4J protocol: what its clients in `external.rs` do not show.
 
-use crate::http::cluster::{Expect, Home, Server, becomes, numbers};
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Server, becomes};
 use beam_rdf::write::BinaryRdf;
 use beam_wire::Term;
 use reqwest::Method;
@@ -139,7 +140,7 @@ fn statements_and_transactions_have_the_rights_and_the_checks_of_every_write() {
     eve.step(&open[1], "COMMIT").expect(404);
     assert_eq!(version(), before, "a reader has appended to the log");
 
-    let audit = || std::fs::read_to_string(home.path("audit.jsonl")).unwrap();
+    let audit = || home.read("audit.jsonl");
     becomes(true, || {
         audit().contains(r#""action":"COMMIT""#) && audit().contains(r#""user":"eve""#)
     });
@@ -352,7 +353,7 @@ fn a_failed_write_ends_its_transaction(ann: &User<'_>, bob: &User<'_>, gateway: 
     let head = format!(
         "PUT {transaction}?action=UPDATE HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}"
     );
-    crate::http::cluster::head_of(&mut gateway.send(&format!("{head}\r\n{headers}\r\n\r\n")));
+    crate::processes::head_of(&mut gateway.send(&format!("{head}\r\n{headers}\r\n\r\n")));
     becomes(404, || bob.step(&transaction, "PING").reply().status);
     assert_eq!(ann.facts(&[("subj", "<urn:half>")]), "");
 }

@@ -1,7 +1,7 @@
 //! Each header, right and limit, through each row of the table of routes. A new row needs no edit
 //! here.
 
-use crate::http::cluster::{Expect, Home, Reply, Server, becomes, head_of};
+use crate::processes::{Expect, Home, Reply, Server, becomes, head_of};
 use beam_gateway::routes::examples::{self, Effect, Example};
 use reqwest::blocking::RequestBuilder;
 
@@ -25,9 +25,7 @@ impl Shop {
     fn start() -> Shop {
         let home = Home::small();
         let root = home.token("root --role admin --all-databases");
-        let beam =
-            Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --mcp-writes"))
-                .serving();
+        let beam = home.serve("--public --mcp-writes");
         let mut shop = Shop { home, beam, root, version: String::new() };
         shop.reset();
         shop

@@ -1,6 +1,6 @@
 //! The settings of the database over HTTP: the union of all graphs, and prefixes.
 
-use crate::http::cluster::{Expect, Home, Server, becomes};
+use crate::processes::{Expect, Home, Server, becomes};
 use reqwest::Method;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Shapes over HTTP and in `beam load`.
 
-use crate::http::cluster::{Expect, Home};
+use crate::processes::{Expect, Home, error_of, succeeds};
 
 const SHAPES: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> <urn:S> sh:targetClass <urn:Car> ; \
                       sh:path <urn:price> ; sh:maxInclusive 9 .";
@@ -46,8 +46,8 @@ fn a_report_has_no_value_of_a_hidden_graph() {
     beam.post("/shacl?graph=urn:own", "text/turtle", SHAPES)
         .bearer_auth(&own)
         .refused(404, "urn:own");
-    std::fs::write(home.path("car.ttl"), car).unwrap();
-    assert!(home.run("load car.ttl").unwrap_err().contains("must be at most 9"));
+    home.write("car.ttl", car);
+    assert!(error_of(&home.run("load car.ttl")).contains("must be at most 9"));
     assert_eq!(open.query("SELECT ?g { GRAPH ?g { ?s ?p ?o } }").rows(), "urn:hidden");
 }
 
@@ -61,7 +61,7 @@ fn a_report_says_what_was_skipped() {
         beam.post("/shacl?skip-unusable-shapes=true", "text/turtle", shapes).expect(200).text();
     assert!(report.contains("<urn:beam:skipped>") && report.contains("cannot be used"), "{report}");
 
-    home.run("config set skip-unusable-shapes true").unwrap();
+    succeeds(&home.run("config set skip-unusable-shapes true"));
     let shapes = format!("{SHAPES} <urn:S> sh:pattern '(?<=a)b' ; sh:select 'SELECT $this {{}}' .");
     let report = beam
         .put(GRAPH, shapes.clone())
@@ -73,9 +73,9 @@ fn a_report_says_what_was_skipped() {
         "{report}"
     );
 
-    std::fs::write(home.path("shapes.ttl"), shapes).unwrap();
+    home.write("shapes.ttl", shapes);
     let load = format!("load shapes.ttl --graph {} --url {}", beam_client::SHAPES_GRAPH, beam.url);
-    let said = String::from_utf8(home.command(&load).output().unwrap().stderr).unwrap();
+    let said = String::from_utf8(home.run(&load).stderr).unwrap();
     assert!(said.contains("warning: the shapes: a constraint or target is skipped"), "{said}");
 }
 
@@ -88,27 +88,17 @@ fn a_load_under_shapes_is_one_transaction() {
     let notes =
         lines(2000, |n| format!("<urn:S> sh:description 'a note that has the number {n}' .\n"));
     beam.put(GRAPH, format!("{SHAPES} <urn:S> sh:minCount 1 . {notes}")).expect(201);
-    std::fs::write(
-        home.path("cars.ttl"),
-        lines(2500, |n| format!("<urn:car:{n}> a <urn:Car> .\n")),
-    )
-    .unwrap();
-    std::fs::write(
-        home.path("prices.ttl"),
-        lines(2500, |n| format!("<urn:car:{n}> <urn:price> 1 .\n")),
-    )
-    .unwrap();
-    std::fs::write(home.path("dear.ttl"), "<urn:car:7> <urn:price> 10, 2, 3 .").unwrap();
+    home.write("cars.ttl", lines(2500, |n| format!("<urn:car:{n}> a <urn:Car> .\n")));
+    home.write("prices.ttl", lines(2500, |n| format!("<urn:car:{n}> <urn:price> 1 .\n")));
+    home.write("dear.ttl", "<urn:car:7> <urn:price> 10, 2, 3 .");
     let facts = || beam.query("SELECT (COUNT(*) AS ?n) { ?s ?p ?o }").rows();
 
-    assert!(
-        home.run("load prices.ttl cars.ttl dear.ttl").unwrap_err().contains("must be at most 9")
-    );
+    assert!(error_of(&home.run("load prices.ttl cars.ttl dear.ttl")).contains("must be at most 9"));
     assert_eq!(facts(), "0");
-    home.run("load cars.ttl prices.ttl").unwrap();
+    succeeds(&home.run("load cars.ttl prices.ttl"));
     assert_eq!(facts(), "5000");
 
-    let error = home.run("load --batch 1 dear.ttl").unwrap_err();
+    let error = error_of(&home.run("load --batch 1 dear.ttl"));
     let kept = facts().parse::<u32>().unwrap() - 5000;
     assert!(
         error.contains(&format!(
@@ -127,11 +117,11 @@ fn shapes_that_come_with_data_are_committed_after_it() {
     let shapes =
         "PREFIX sh: <http://www.w3.org/ns/shacl#> <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> {
         <urn:S> sh:targetNode <urn:car> ; sh:path <urn:price> ; sh:minCount 1 }";
-    std::fs::write(home.path("shapes.trig"), shapes).unwrap();
-    std::fs::write(home.path("car.ttl"), "a mistake").unwrap();
-    assert!(home.run("load shapes.trig car.ttl").unwrap_err().contains("car.ttl:1"));
-    std::fs::write(home.path("car.ttl"), "<urn:car> <urn:price> 1 .").unwrap();
-    home.run("load shapes.trig car.ttl").unwrap();
+    home.write("shapes.trig", shapes);
+    home.write("car.ttl", "a mistake");
+    assert!(error_of(&home.run("load shapes.trig car.ttl")).contains("car.ttl:1"));
+    home.write("car.ttl", "<urn:car> <urn:price> 1 .");
+    succeeds(&home.run("load shapes.trig car.ttl"));
     beam.update("CLEAR ALL").expect(422);
 }
 

@@ -1,6 +1,7 @@
 //! One token within its limits takes nothing from the others.
 
-use crate::http::cluster::{ENDLESS, Expect, Home, Server, becomes, head_of, numbers};
+use crate::inputs::{ENDLESS, numbers};
+use crate::processes::{Expect, Home, Server, becomes, head_of};
 use std::net::TcpStream;
 
 #[test]
@@ -86,9 +87,8 @@ fn one_token_leaves_room_for_the_others() {
 fn idle_connections_make_room_for_new_ones() {
     let home = Home::small();
     let _cluster = home.dev();
-    let beam = Server::start(
-        home.0.script("ulimit -n 150 && exec \"$0\" http --listen 127.0.0.1:0").env_clear(),
-    );
+    let beam =
+        Server::start(&mut home.shell("ulimit -n 150 && exec beam http --listen 127.0.0.1:0"));
     let connect = |_| {
         let mut socket =
             beam.send("HEAD /sparql?query=ASK%7B%7D HTTP/1.1\r\nHost: localhost\r\n\r\n");

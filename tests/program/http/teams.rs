@@ -1,6 +1,6 @@
 //! Teams that share a database: their conflicts, and the levels of isolation.
 
-use crate::http::cluster::{Expect, Home, Server};
+use crate::processes::{Expect, Home, Server, error_of, succeeds};
 
 const ORDERS: &str = "SELECT ?s { GRAPH <urn:a> { ?s a <urn:Order> } }";
 const SHAPE: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA { \
@@ -32,7 +32,7 @@ fn only_writes_into_the_graphs_that_were_read_conflict() {
     let home = Home::small();
     let (root, confined) =
         (home.token("root --role admin"), home.token("a --role writer --read urn:a --write urn:a"));
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     beam.update(&add_order("a", "0")).bearer_auth(&root).expect(204);
     let anywhere = "SELECT ?s { GRAPH ?g { ?s a <urn:Order> } }";
     let everything = "SELECT * { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
@@ -62,18 +62,17 @@ fn only_writes_into_the_graphs_that_were_read_conflict() {
 fn a_weaker_level_ignores_what_queries_have_read() {
     let home = Home::small();
     let root = home.token("root --role admin");
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let add = "INSERT DATA { GRAPH <urn:a> { [] a <urn:Order> } }";
     let commit = |level: &str| commit_after(&beam, [&root, &root], level, ORDERS, add);
     let weaker = ["NONE", "READ_UNCOMMITTED", "READ_COMMITTED", "SNAPSHOT_READ", "SNAPSHOT"];
     assert_eq!(weaker.map(commit), [200; 5]);
     assert_eq!(["", "SERIALIZABLE", "UNHEARD_OF"].map(commit), [409; 3]);
 
-    home.run("config set isolation read-committed").unwrap();
+    succeeds(&home.run("config set isolation read-committed"));
     assert_eq!(["", "SERIALIZABLE"].map(commit), [200, 409]);
     assert!(
-        home.run("config set isolation weak")
-            .unwrap_err()
+        error_of(&home.run("config set isolation weak"))
             .contains("serializable, snapshot or read-committed")
     );
 }
@@ -102,7 +101,7 @@ fn a_weaker_level_takes_an_update_that_only_inserts_for_a_query() {
 fn no_level_loses_an_update_or_breaks_a_shape() {
     let home = Home::small();
     let root = home.token("root --role admin");
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let increment = "DELETE { ?s <urn:is> ?n } INSERT { ?s <urn:is> ?m } WHERE { ?s <urn:is> ?n \
                      BIND(?n + 1 AS ?m) }";
     beam.update("INSERT DATA { <urn:counter> <urn:is> 0 }").bearer_auth(&root).expect(204);
@@ -140,7 +139,7 @@ fn no_level_loses_an_update_or_breaks_a_shape() {
 fn a_step_takes_a_text_of_the_documented_size() {
     let home = Home::small();
     let root = home.token("root --role admin");
-    let beam = home.serve_for(&root, "");
+    let beam = home.serve("--tokens tokens.json");
     let transaction = beam.begin(&root, "");
     transaction
         .update(&format!("INSERT DATA {{ <urn:a> <urn:p> 1 }} # {}", "x".repeat(16 << 20)))

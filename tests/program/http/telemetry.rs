@@ -1,6 +1,7 @@
 //! Metrics, traces, logs, and what systemd hears.
 
-use crate::http::cluster::{Expect, Home, Server, becomes, numbers, source};
+use crate::inputs::{numbers, read_source};
+use crate::processes::{Expect, Home, Server, becomes};
 use beam_testbed::eventually;
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::trace::v1::Span;
@@ -20,7 +21,7 @@ fn metrics_follow_the_loss_of_a_datacenter() {
         || (beam.metric(&["beam_node_up"]), beam.metric(&["beam_cluster_findings"]));
     beam.put("default", numbers(3)).expect(204);
     becomes(((12.0, 0.0), 18.0), || (up_and_findings(), beam.metric(&["beam_view_facts"])));
-    let manual = std::fs::read_to_string(source("docs/operate/monitoring.md")).unwrap();
+    let manual = read_source("docs/operate/monitoring.md");
     for line in
         beam.get("/metrics").expect(200).text().lines().filter(|line| line.starts_with("# TYPE"))
     {
@@ -39,7 +40,7 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     becomes((1.0, 0.0), || (findings("degraded"), findings("unavailable")));
     assert_eq!(beam.metric(&["beam_cluster_datacenter_down", "\"va\""]), 1.0);
     assert_eq!(beam.metric(&["beam_cluster_datacenter_may_be_lost", "\"or\""]), 0.0);
-    let status = home.command("status --output json").output().unwrap();
+    let status = home.run("status --output json");
     let document: serde_json::Value = serde_json::from_slice(&status.stdout).unwrap();
     assert_eq!(
         (status.status.code(), document["health"].as_str()),
@@ -142,10 +143,10 @@ fn a_node_has_metrics_json_logs_and_a_watchdog() {
             .unwrap();
     };
     // The watchdog is for the process with this id only.
-    let line = "WATCHDOG_PID=$$ exec \"$0\" node --name all-va --data data --certs \
+    let line = "WATCHDOG_PID=$$ exec beam node --name all-va --data data --certs \
                 beam-data/certs --metrics 127.0.0.1:0 --log-format json";
-    let mut command = home.0.script(line);
-    command.env_clear();
+    let mut command = home.shell(line);
+
     let mut node = Server::start(
         command.env("NOTIFY_SOCKET", home.path("notify")).env("WATCHDOG_USEC", "9000000"),
     );

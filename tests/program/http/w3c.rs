@@ -1,7 +1,7 @@
 //! The W3C's tests of the SPARQL Protocol, the Graph Store Protocol and service descriptions.
 //! `BEAM_W3C` names their folder.
 
-use crate::http::cluster::{Expect, Home, Reply, Server};
+use crate::processes::{Expect, Home, Reply, Server};
 use beam_engine::testing::w3c::suite;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::{Graph, Term, Triple};

@@ -1,6 +1,8 @@
-//! Writes that happen once, and only if their preconditions hold.
+//! Races and timeouts of writes that happen once, or only if their preconditions hold. The scripts
+//! `keys` and `preconditions` have the other cases.
 
-use crate::http::cluster::{Expect, Home, Reply, Server, becomes, numbers};
+use crate::inputs::numbers;
+use crate::processes::{Expect, Home, Reply, Server, becomes, one_node};
 use beam_testbed::eventually;
 use reqwest::Method;
 use reqwest::blocking::RequestBuilder;
@@ -33,78 +35,53 @@ fn one_wins(replies: &[Reply], winner: u16, others: u16) {
     assert_eq!(statuses, [&[winner][..], &[others; 7]].concat(), "{}", replies[7].text());
 }
 
+/// Starts a cluster, and two gateways that need the returned token.
+fn two_gateways(home: &Home) -> (Server, [Server; 2], String) {
+    let token = home.token("alice --role writer");
+    (home.dev(), [(); 2].map(|()| home.gateway("--tokens tokens.json")), token)
+}
+
 #[test]
-fn a_write_with_a_key_is_applied_once_through_any_gateway() {
+fn racing_repeats_of_a_write_with_a_key_are_applied_once() {
     let home = Home::small();
-    let (alice, bob) =
-        (home.token("alice --role writer"), home.token("bob --role writer --write urn:g"));
-    let all = home.dev();
-    let gateways = [(); 2].map(|()| home.gateway("--tokens tokens.json"));
-    let keyed = |request: RequestBuilder, key: &str| request.bearer_auth(&alice).header(KEY, key);
+    let (beam, gateways, token) = two_gateways(&home);
     let insert = "INSERT DATA { GRAPH <urn:g> { [] <urn:once> 1 } }";
+    let replies = race(|n| gateways[n % 2].update(insert).bearer_auth(&token).header(KEY, "a"));
 
-    let replies = race(|n| keyed(gateways[n % 2].update(insert), "a"));
-    let version = replies[0].header("beam-version");
-    assert!(
-        replies.iter().all(|reply| reply.status == 204 && reply.header("beam-version") == version)
-    );
-    assert_eq!(
-        replies.iter().filter(|reply| reply.header("idempotent-replayed") == "true").count(),
-        7
-    );
-    one_wins(
-        &race(|n| {
-            keyed(gateways[n % 2].update(&format!("INSERT DATA {{ [] <urn:race> {n} }}")), "b")
-        }),
-        204,
-        422,
-    );
-    assert_eq!([count(&all, "urn:once"), count(&all, "urn:race")], ["1", "1"]);
-
-    drop(gateways);
-    let beam = home.gateway("--tokens tokens.json");
-    assert_eq!(keyed(beam.update(insert), "\"a\"").expect(204).header("beam-version"), version);
-    keyed(beam.put("graph=urn:g", ""), "a").refused(422, "new key");
-    let outcome = |token| beam.get("/outcome?key=a").bearer_auth(token).expect(200).json();
-    assert_eq!(outcome(&alice), serde_json::json!({ "committed": true, "version": version }));
-    assert_eq!(outcome(&bob)["committed"], false);
-    beam.update(insert).bearer_auth(&bob).header(KEY, "a").expect(204);
-    assert_eq!(count(&all, "urn:once"), "2", "each token has its own keys");
-
-    // A request that fails leaves its key unused, and one that changes nothing uses it up.
-    keyed(beam.update("INSERT DATA {"), "c").expect(400);
-    let later = "DELETE WHERE { ?s <urn:later> ?o }";
-    keyed(beam.update(later), "c").expect(204);
-    all.update("INSERT DATA { <urn:a> <urn:later> 1 }").expect(204);
-    keyed(beam.update(later), "c").expect(204);
-    assert_eq!(count(&all, "urn:later"), "1");
-    keyed(beam.update(later), &"x".repeat(256)).refused(400, "255");
-
-    let form = |boundary: &str| {
-        let file =
-            "Content-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n[] <urn:upload> 1 .";
-        let body = format!("--{boundary}\r\n{file}\r\n--{boundary}--\r\n");
-        keyed(beam.post("/store", &format!("multipart/form-data; boundary={boundary}"), body), "d")
-    };
-    let replies = race(|n| form(&format!("b{n}")));
-    assert!(
-        replies.iter().all(|reply| reply.status == 201
-            && reply.header("location") == replies[0].header("location"))
-    );
-    assert_eq!(count(&all, "urn:upload"), "1");
-    for _ in 0..2 {
-        keyed(beam.put("graph=urn:new", numbers(2)), "e").header("if-none-match", "*").expect(201);
+    for reply in &replies {
+        assert_eq!(reply.status, 204);
+        assert_eq!(reply.header("beam-version"), replies[0].header("beam-version"));
     }
-    for _ in 0..2 {
-        keyed(beam.request(Method::DELETE, "/store?graph=urn:new"), "f").expect(204);
+    let replayed = replies.iter().filter(|reply| reply.header("idempotent-replayed") == "true");
+    assert_eq!(replayed.count(), 7);
+    assert_eq!(count(&beam, "urn:once"), "1");
+}
+
+#[test]
+fn one_of_several_racing_writes_with_the_same_key_is_applied() {
+    let home = Home::small();
+    let (beam, gateways, token) = two_gateways(&home);
+    let insert = |n: usize| gateways[n % 2].update(&format!("INSERT DATA {{ [] <urn:race> {n} }}"));
+    one_wins(&race(|n| insert(n).bearer_auth(&token).header(KEY, "b")), 204, 422);
+    assert_eq!(count(&beam, "urn:race"), "1");
+}
+
+#[test]
+fn racing_forms_with_a_key_and_other_boundaries_create_one_graph() {
+    let home = Home::small();
+    let (beam, [gateway, _], token) = two_gateways(&home);
+    let file = "Content-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n[] <urn:upload> 1 .";
+    let replies = race(|n| {
+        let body = format!("--b{n}\r\n{file}\r\n--b{n}--\r\n");
+        let form = gateway.post("/store", &format!("multipart/form-data; boundary=b{n}"), body);
+        form.bearer_auth(&token).header(KEY, "d")
+    });
+
+    for reply in &replies {
+        assert_eq!(reply.status, 201);
+        assert_eq!(reply.header("location"), replies[0].header("location"));
     }
-    all.update("CLEAR ALL").expect(204);
-    keyed(beam.update(insert), "a").expect(204);
-    assert_eq!(
-        all.query("SELECT * { GRAPH ?g { ?s ?p ?o } }").rows(),
-        "",
-        "receipts are hidden, and outlive the data"
-    );
+    assert_eq!(count(&beam, "urn:upload"), "1");
 }
 
 #[test]
@@ -151,46 +128,17 @@ fn an_unknown_outcome_comes_with_a_key_that_settles_it() {
 fn a_precondition_holds_at_the_commit() {
     let home = Home::small();
     let beam = home.dev();
-    let fact = |n| format!("<urn:a> <urn:p> {n} .");
-    let get = |graph: &str| beam.get(&format!("/store?{graph}"));
-    let etag = |graph: &str| get(graph).expect(200).header("etag").to_owned();
+    let put = |n| beam.put("graph=urn:g", format!("<urn:a> <urn:p> {n} ."));
+    one_wins(&race(|n| put(n).header("if-none-match", "*")), 201, 412);
 
-    beam.put("graph=urn:g", fact(0)).header("if-match", "*").refused(412, "has none");
-    one_wins(&race(|n| beam.put("graph=urn:g", fact(n)).header("if-none-match", "*")), 201, 412);
-    let seen = etag("graph=urn:g");
-    one_wins(&race(|n| beam.put("graph=urn:g", fact(10 + n)).header("if-match", &seen)), 204, 412);
-    beam.request(Method::DELETE, "/store?graph=urn:g")
-        .header("if-match", &seen)
-        .refused(412, "was changed");
+    let read = beam.get("/store?graph=urn:g").expect(200);
+    let replies = race(|n| put(10 + n).header("if-match", read.header("etag")));
+    one_wins(&replies, 204, 412);
 
-    // Other graphs do not count, although views take a cleared graph for a write to all.
-    let seen = etag("graph=urn:g");
-    beam.put("default", fact(1)).expect(204);
-    beam.put("graph=urn:g", fact(2)).header("if-match", etag("default")).refused(412, "no ETag");
-    let written = beam
-        .post("/store?graph=urn:g", "text/turtle", fact(2))
-        .header("if-match", &seen)
-        .expect(204);
-    assert_eq!(count(&beam, "urn:p"), "3");
-
-    let seen = format!("\"{}\"", written.header("beam-version"));
+    let version = format!("\"{}\"", replies[0].header("beam-version"));
     let insert = |n| beam.update(&format!("INSERT DATA {{ <urn:a> <urn:q> {n} }}"));
-    one_wins(&race(|n| insert(n).header("if-match", &seen)), 204, 412);
-    beam.update("DELETE WHERE { ?s <urn:none> ?o }")
-        .header("if-match", &seen)
-        .refused(412, "was changed");
-    insert(9).header("if-match", beam.query("ASK {}").expect(200).header("etag")).expect(204);
-    assert_eq!(count(&beam, "urn:q"), "2");
-
-    get("graph=urn:g").header("if-match", &seen).refused(412, "If-Match");
-    get("graph=urn:g").header("if-match", etag("graph=urn:g")).expect(200);
-    get("graph=urn:g").header("if-none-match", "*").expect(304);
-    get("graph=urn:absent").header("if-none-match", "*").expect(404);
-    beam.query("ASK {}").header("if-match", &seen).expect(412);
-    beam.put("graph=urn:g", fact(3))
-        .header("content-range", "bytes 44-62/63")
-        .refused(400, "Content-Range");
-    assert_eq!(count(&beam, "urn:p"), "3");
+    one_wins(&race(|n| insert(n).header("if-match", &version)), 204, 412);
+    assert_eq!([count(&beam, "urn:p"), count(&beam, "urn:q")], ["1", "1"]);
 }
 
 #[test]
@@ -212,7 +160,7 @@ fn an_etag_of_a_deleted_database_matches_nothing() {
 #[test]
 fn a_get_writes_nothing_and_finds_the_version_of_a_key_whose_id_has_expired() {
     const WINDOW: u64 = 64;
-    let home = Home::with_window(WINDOW);
+    let home = Home::of(one_node().with(|topology| topology.verdicts.window = WINDOW));
     let beam = home.dev();
     let insert = |number: u64| beam.update(&format!("INSERT DATA {{ <urn:a> <urn:p> {number} }}"));
     let latest = || beam.query("ASK {}").expect(200).header("beam-version").to_owned();

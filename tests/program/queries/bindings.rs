@@ -1,7 +1,8 @@
 //! Bound variables, and deletes that name no graph. Views run whole queries with one partition, and
 //! fragments with more.
 
-use crate::queries::cluster::{Cluster, PREFIXES, seed};
+use crate::in_process::{LocalCluster, PREFIXES};
+use crate::inputs::seed;
 use beam_client::{
     ClientError, GraphSet, Position, QueryResult, Scope, Shape, Statement, Term, UpdateReport,
 };
@@ -74,16 +75,16 @@ const STORIES: &[(&str, &str, &str)] = &[
 #[test]
 fn a_bound_variable_stands_for_its_term() {
     for partitions in [1, 3] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         load(&mut cluster, FACTS);
         let misspelt = bound("SELECT * { ?s :p ?o }", "subject=:a");
         assert!(
-            ask(&cluster, &misspelt).is_err_and(|error| error.to_string().contains("no ?subject"))
+            cluster.ask(&misspelt).is_err_and(|error| error.to_string().contains("no ?subject"))
         );
-        ask(&cluster, &misspelt.allow_unused_bindings(true)).unwrap();
+        cluster.ask(&misspelt.allow_unused_bindings(true)).unwrap();
 
         for (query, bindings, expected) in STORIES {
-            let rows = lines(ask(&cluster, &bound(query, bindings)).expect(query));
+            let rows = lines(cluster.ask(&bound(query, bindings)).expect(query));
             assert_eq!(
                 rows.join(", "),
                 *expected,
@@ -99,16 +100,16 @@ fn a_bound_variable_stands_for_its_term() {
     }
 }
 
-fn every_call_takes_bindings(cluster: &Cluster) {
+fn every_call_takes_bindings(cluster: &LocalCluster) {
     // The algebra of so long a text is cached.
     let cached = format!("{:300}", "SELECT ?o { ?s :q ?o }");
     for (bindings, rows) in [("", 3), ("s=_:n", 1), ("s=_:m", 2), ("", 3)] {
-        assert_eq!(ask(cluster, &bound(&cached, bindings)).unwrap().rows.len(), rows);
+        assert_eq!(cluster.ask(&bound(&cached, bindings)).unwrap().rows.len(), rows);
     }
 
     let statement = &bound("SELECT ?o { ?s :q ?o }", "?s=_:n");
     let client = &cluster.client;
-    cluster.runtime.block_on(async {
+    cluster.block_on(async {
         let plan = client.explain_statement(statement, Position::Latest, true).await.unwrap();
         assert_eq!(plan.operators[0].rows, 1);
         let in_session =
@@ -124,16 +125,16 @@ fn every_call_takes_bindings(cluster: &Cluster) {
         plain().bind("a b", Term::string("")),
         plain().bind("s", Term::Iri("x:a> ?p ?o } #".into())),
     ] {
-        assert_eq!(ask(cluster, &wrong).unwrap_err().code(), Some(Code::Invalid));
+        assert_eq!(cluster.ask(&wrong).unwrap_err().code(), Some(Code::Invalid));
     }
     // Beam stores this IRI, although SPARQL cannot write it.
     let unwritable = plain().bind("s", Term::Iri("x:100%".into()));
-    assert_eq!(lines(ask(cluster, &unwritable).unwrap()), ["false"]);
+    assert_eq!(lines(cluster.ask(&unwritable).unwrap()), ["false"]);
     let confined = bound("ASK { GRAPH ?g { ?s ?p ?o } }", "g=:g").scope(reading(&[]));
-    assert_eq!(lines(ask(cluster, &confined).unwrap()), ["false"]);
+    assert_eq!(lines(cluster.ask(&confined).unwrap()), ["false"]);
 }
 
-fn updates_take_bindings(cluster: &mut Cluster) {
+fn updates_take_bindings(cluster: &mut LocalCluster) {
     load(cluster, "_:n :q 1 . _:m :q 2 . :a :q 3");
     let updates = [
         (
@@ -151,7 +152,7 @@ fn updates_take_bindings(cluster: &mut Cluster) {
 
 /// `_:twin` has the facts of `:twin`, so the text with the IRI has the same rows as the binding of
 /// the blank node.
-fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_seed: u64) {
+fn generated_queries_equal_their_substituted_texts(cluster: &mut LocalCluster, first_seed: u64) {
     let nodes = [&[":n0"][..], &[":n1"], &[":n2"], &[":twin", "_:twin"], &["1"]];
     let mut facts = String::new();
     for number in (0..60).filter(|number| number * 7 % 11 < 5) {
@@ -181,8 +182,8 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
         let blank = (!tells_twins_apart).then_some(("_:twin", ":twin"));
         for (term, written) in [(":n1", ":n1"), ("1", "1")].into_iter().chain(blank) {
             let text = query.replace("BOUND(?d)", "true").replace("?d", written);
-            let expected = ask(cluster, &bound(&text, "")).expect(&text);
-            let mut found = ask(cluster, &bound(&query, &format!("d={term}"))).expect(&query);
+            let expected = cluster.ask(&bound(&text, "")).expect(&text);
+            let mut found = cluster.ask(&bound(&query, &format!("d={term}"))).expect(&query);
             let Shape::Solutions { variables } = &found.shape else { panic!("{query}") };
             if let Some(column) = variables.iter().position(|name| name == "d") {
                 found
@@ -210,7 +211,7 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
 #[test]
 fn a_delete_without_a_graph_is_refused_or_deletes_the_facts_of_named_graphs() {
     const SPREAD: &str = ":a :p 1 . :g { :a :p 1 . :b :p 2 } :h { :b :p 2 }";
-    let mut cluster = Cluster::start(2);
+    let mut cluster = LocalCluster::start(2);
     cluster.set_union(true);
     // For a second, the notices of each api node may follow the setting that it has read before.
     std::thread::sleep(std::time::Duration::from_secs(1));
@@ -246,7 +247,7 @@ fn a_delete_without_a_graph_is_refused_or_deletes_the_facts_of_named_graphs() {
         assert_eq!(run(&cluster, &in_all(update)).unwrap().notice, None, "{update}");
         assert_eq!(content(&cluster), after, "{update}");
     }
-    let settings = cluster.runtime.block_on(cluster.client.settings(Position::Latest)).unwrap();
+    let settings = cluster.block_on(cluster.client.settings(Position::Latest)).unwrap();
     assert!(settings.union_default_graph, "the settings are not among all graphs");
 
     load(&mut cluster, SPREAD);
@@ -313,7 +314,7 @@ fn reading(graphs: &[&str]) -> Scope {
 }
 
 /// Replaces all facts by those of TriG, whose blank nodes keep their labels.
-fn load(cluster: &mut Cluster, trig: &str) {
+fn load(cluster: &mut LocalCluster, trig: &str) {
     let text =
         format!("{PREFIXES} {trig}{}", if trig.trim_end().ends_with('}') { "" } else { " ." });
     cluster.replace(
@@ -321,20 +322,14 @@ fn load(cluster: &mut Cluster, trig: &str) {
     );
 }
 
-fn ask(cluster: &Cluster, statement: &Statement) -> Result<QueryResult, ClientError> {
-    cluster.runtime.block_on(async {
-        cluster.client.query_statement(statement, Position::Latest).await?.all().await
-    })
-}
-
-fn run(cluster: &Cluster, statement: &Statement) -> Result<UpdateReport, ClientError> {
-    cluster.runtime.block_on(cluster.client.update_with_report(statement, None, false))
+fn run(cluster: &LocalCluster, statement: &Statement) -> Result<UpdateReport, ClientError> {
+    cluster.block_on(cluster.client.update_with_report(statement, None, false))
 }
 
 /// All facts with their graphs.
-fn content(cluster: &Cluster) -> String {
+fn content(cluster: &LocalCluster) -> String {
     let all = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
-    lines(ask(cluster, &bound(all, "").union_default_graph(false)).unwrap()).join(", ")
+    lines(cluster.ask(&bound(all, "").union_default_graph(false)).unwrap()).join(", ")
 }
 
 /// The sorted rows or triples, with short terms.

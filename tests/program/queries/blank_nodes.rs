@@ -1,12 +1,13 @@
 //! A query finds a stored blank node by its label, in the graphs that its caller may read.
 
-use crate::queries::cluster::{Cluster, rows, select, sorted};
-use beam_client::{GraphSet, Position, Scope, Statement};
+use super::rows::{rows, select, sorted};
+use crate::in_process::LocalCluster;
+use beam_client::{GraphSet, Scope, Statement};
 use beam_engine::testing::convert;
 
 #[test]
 fn a_label_finds_its_blank_node_in_the_readable_graphs() {
-    let cluster = Cluster::start(2);
+    let cluster = LocalCluster::start(2);
     cluster
         .write(
             "INSERT DATA { GRAPH :open { :a :p _:b . _:b :q 1 . [] :q 3 } GRAPH :secret { _:b :q \
@@ -26,8 +27,6 @@ fn a_label_finds_its_blank_node_in_the_readable_graphs() {
         ..Scope::default()
     };
     let query = Statement::new(select(&pattern)).scope(scope);
-    let asked =
-        async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
-    assert_eq!(sorted(convert(&cluster.runtime.block_on(asked).unwrap().rows)), ["\"1\" "]);
+    assert_eq!(sorted(convert(&cluster.ask(&query).unwrap().rows)), ["\"1\" "]);
     assert_eq!(rows(&cluster, "BIND(<urn:beam:function:blank-node>('no label') AS ?node)"), [""]);
 }

@@ -1,6 +1,6 @@
 //! `afn:collation` gives the order of a language in every kind of sort.
 
-use crate::queries::cluster::{Cluster, PREFIXES};
+use crate::in_process::{LocalCluster, PREFIXES};
 use beam_engine::testing::Database;
 use beam_wire::env::Size;
 use oxrdf::Term;
@@ -15,7 +15,7 @@ fn sorts_follow_the_language_when_they_spill_and_in_all_partitions() {
     let words =
         Vec::from_iter(pairs().flat_map(|pair| LETTERS.map(|third| format!("{pair}{third}"))));
     let reversed = Vec::from_iter(words.iter().rev().cloned());
-    let cluster = Cluster::start(2);
+    let cluster = LocalCluster::start(2);
     let facts = String::from_iter(words.iter().map(|word| format!("[] :label '{word}'@fi . ")));
     cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
 

@@ -1,6 +1,6 @@
 //! The plans of a caller who may read one graph are the same, whatever the other graphs hold.
 
-use crate::queries::cluster::{Cluster, PREFIXES};
+use crate::in_process::{LocalCluster, PREFIXES};
 use beam_client::{GraphSet, Operator, Position, Scope, Statement};
 
 const QUERIES: [&str; 9] = [
@@ -26,7 +26,7 @@ fn a_plan_does_not_depend_on_hidden_facts() {
         )
     };
     for partitions in [1, 2] {
-        let cluster = Cluster::start(partitions);
+        let cluster = LocalCluster::start(partitions);
         cluster.write(&people("own", 6, "")).unwrap();
         let plans =
             || QUERIES.map(|query| [false, true].map(|analyze| plan(&cluster, query, analyze)));
@@ -41,13 +41,13 @@ fn a_plan_does_not_depend_on_hidden_facts() {
 }
 
 /// All of a plan but the time of its result.
-fn plan(cluster: &Cluster, query: &str, analyze: bool) -> Vec<Operator> {
+fn plan(cluster: &LocalCluster, query: &str, analyze: bool) -> Vec<Operator> {
     let read = Some(GraphSet { default: false, named: ["x:own".to_owned()].into() });
     let scope = Scope { read, ..Scope::default() };
     let statement =
         Statement::new(format!("{PREFIXES} {query}")).scope(scope).union_default_graph(true);
     let explaining = cluster.client.explain_statement(&statement, Position::Latest, analyze);
-    let mut operators = cluster.runtime.block_on(explaining).unwrap().operators;
+    let mut operators = cluster.block_on(explaining).unwrap().operators;
     operators[0].time = Default::default();
     operators
 }

@@ -1,24 +1,28 @@
 //! Clusters give the results of the model.
 
-use crate::queries::cluster::{Cluster, sorted};
+use super::rows::sorted;
+use crate::in_process::{Layout, LocalCluster};
 use beam_client::{Position, Scope, Statement};
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory, values};
-use beam_wire::env::Size;
 use beam_wire::env::sim::amount;
+use beam_wire::env::{Size, Sizes};
 use oxrdf::{Dataset, GraphName, Quad};
 use std::collections::HashSet;
 
 #[test]
 fn clusters_give_the_results_of_the_model_also_at_old_versions() {
-    // Eight rounds in a row have all written queries. One partition gets eight, and so do the other
-    // clusters together.
-    let usual = [(1, 24..32), (2, 39..44), (5, 44..47)];
-    for (partitions, rounds) in amount(usual, [(1, 24..36), (2, 36..44), (5, 44..48)]) {
-        compare(&mut Cluster::start(partitions), rounds, 8, |cluster, [dataset, next], round| {
+    // Eight rounds in a row have all written queries. The quick tier divides eight among the
+    // clusters. In the long one, one partition gets eight, and so do the other clusters together.
+    for (layout, rounds) in [
+        (Layout::partitions(1), amount(24..28, 24..36)),
+        (Layout::three_datacenters("2"), amount(36..39, 36..44)),
+        (Layout::partitions(5), amount(47..48, 44..48)),
+    ] {
+        compare(&mut layout.start(), rounds, 8, |cluster, [dataset, next], round| {
             cluster.replace(dataset);
             if round % 3 == 1 {
-                let old = cluster.version();
+                let old = cluster.snapshot();
                 cluster.replace(next);
                 cluster.position = old;
             }
@@ -30,11 +34,11 @@ fn clusters_give_the_results_of_the_model_also_at_old_versions() {
 fn views_with_all_optimizations_give_the_answers_of_the_engine_without_any() {
     let [old, new] = [0..70, 8..80].map(values::dataset);
     let queries = amount(63, 150);
-    for partitions in 1..=3 {
-        let mut cluster = Cluster::start(partitions);
+    for &partitions in amount(&[1, 3][..], &[1, 2, 3]) {
+        let mut cluster = LocalCluster::start(partitions);
         let seed = 1000 * partitions as u64;
         cluster.replace(&old);
-        let before = cluster.version();
+        let before = cluster.snapshot();
         values::compare(&cluster, &old, seed..seed + queries);
         cluster.replace(&new);
         values::compare(&cluster, &new, seed + 150..seed + 150 + queries);
@@ -71,7 +75,7 @@ fn distinct_terms_are_counted_one_predicate_at_a_time_also_in_graphs_and_at_old_
         "SELECT (COUNT(DISTINCT ?o) AS ?a) (COUNT(DISTINCT ?b) AS ?c) { ?s ?p ?o OPTIONAL { ?o ?p \
          ?b } }",
     ];
-    let compare = |cluster: &Cluster, facts: &Dataset| {
+    let compare = |cluster: &LocalCluster, facts: &Dataset| {
         let mut oracle = Memory::default();
         oracle.replace(facts);
         oracle.set_union(cluster.is_union());
@@ -83,9 +87,9 @@ fn distinct_terms_are_counted_one_predicate_at_a_time_also_in_graphs_and_at_old_
     };
 
     let [old, new] = [facts(0..70, "time"), facts(8..80, "kind")];
-    let mut cluster = Cluster::start(1);
+    let mut cluster = LocalCluster::start(1);
     cluster.replace(&old);
-    let before = cluster.version();
+    let before = cluster.snapshot();
     cluster.replace(&new);
     let plan = cluster.analyze(queries[0]);
     assert!(
@@ -105,7 +109,7 @@ fn distinct_terms_are_counted_one_predicate_at_a_time_also_in_graphs_and_at_old_
 fn the_pages_of_a_result_without_an_order_have_each_row_once() {
     let facts = values::dataset(0..150);
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         cluster.replace(&facts);
         let page = |offset| {
             cluster
@@ -151,9 +155,9 @@ fn traversals_give_the_results_of_the_model_also_at_old_versions() {
         "VALUES ?a { NODE :n9 'text' } ?a :p ?b . ?b :q ?c MINUS { ?c :r :n0 }",
         "NODE :p ?a GRAPH :g { ?a :g ?b . ?b :g ?c . ?d :g ?c } ?d :r ?e",
     ];
-    let ([old, new], mut cluster) = ([1, 5].map(graph), Cluster::start(3));
+    let ([old, new], mut cluster) = ([1, 5].map(graph), LocalCluster::start(3));
     cluster.replace(&old);
-    let before = cluster.version();
+    let before = cluster.snapshot();
     cluster.replace(&new);
     for (position, dataset) in [(before, &old), (cluster.position, &new)] {
         cluster.position = position;
@@ -171,6 +175,10 @@ fn traversals_give_the_results_of_the_model_also_at_old_versions() {
             );
         }
     }
+}
+
+fn without_cache(layout: Layout) -> LocalCluster {
+    layout.without_cache().sizes(Sizes::tiny().with(Size::NumberedIds, usize::MAX)).start()
 }
 
 #[test]
@@ -199,21 +207,17 @@ fn joins_without_memory_for_adjacency_lists_scan_predicates_for_gathered_keys() 
         "?a :first ?b FILTER NOT EXISTS { ?b :p ?c }",
         "?a :first ?b { ?b :p ?c } UNION { ?b :is ?c } ?a :p ?d",
     ];
-    let ([old, new], mut cluster) = ([20, 40].map(graph), Cluster::without_cache(1));
+    let [old, new] = [20, 40].map(graph);
+    let mut cluster = without_cache(Layout::partitions(1));
     cluster.replace(&old);
-    let before = cluster.version();
+    let before = cluster.snapshot();
     cluster.replace(&new);
     for (position, dataset) in [(before, &old), (cluster.position, &new)] {
         cluster.position = position;
         for pattern in patterns {
             let query = format!("SELECT * {{ {pattern} }} ORDER BY ?a");
             assert_eq!(difference(&query, dataset, &cluster), None);
-            let text = format!("PREFIX : <http://example.com/> {query}");
-            let plan = cluster
-                .runtime
-                .block_on(cluster.client.analyze(&text, position))
-                .unwrap()
-                .operators;
+            let plan = cluster.analyze(&query);
             assert!(
                 plan.iter().any(|operator| operator.label.contains("predicate scan")),
                 "{query}: {plan:#?}"
@@ -233,7 +237,8 @@ fn gathering_neither_exhausts_the_memory_of_a_streamed_query_nor_delays_its_limi
             GraphName::DefaultGraph,
         )
     };
-    let mut cluster = Cluster::without_cache_or_helpers();
+    // Helpers could read ahead.
+    let mut cluster = without_cache(Layout::one_node().cores(1));
     cluster.replace(
         &(0..NODES).flat_map(|i| [quad(i, "p", (i + 1) % NODES), quad(i, "q", i % 10)]).collect(),
     );
@@ -241,10 +246,7 @@ fn gathering_neither_exhausts_the_memory_of_a_streamed_query_nor_delays_its_limi
         let scope = Scope { memory_bytes: Some(1 << 20), ..Scope::default() };
         let statement =
             Statement::new(format!("PREFIX : <http://example.com/> {query}")).scope(scope);
-        let asked = async {
-            cluster.client.query_statement(&statement, cluster.position).await?.all().await
-        };
-        cluster.runtime.block_on(asked).unwrap()
+        cluster.ask_at(&statement, cluster.position).unwrap()
     };
     // Many keys are read for each row of the union.
     let rare = "{ ?a :p ?b . ?b :q ?c FILTER(STRENDS(CONCAT(STR(?c), STR(?a)), '00')) } UNION { \
@@ -275,9 +277,9 @@ fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes
         ]
     };
     let [old, new]: [Dataset; 2] = [0..60, 30..80].map(|nodes| nodes.flat_map(spokes).collect());
-    let (mut cluster, mut memory, hub) = (Cluster::start(2), Memory::default(), iri("hub"));
+    let (mut cluster, mut memory, hub) = (LocalCluster::start(2), Memory::default(), iri("hub"));
     cluster.replace(&old);
-    let before = cluster.version();
+    let before = cluster.snapshot();
     cluster.replace(&new);
     for (position, dataset) in [(before, &old), (cluster.position, &new)] {
         cluster.position = position;

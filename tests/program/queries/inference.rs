@@ -1,6 +1,7 @@
 //! Inference in a cluster: recursion, large ontologies, rights, and the cache of schemas.
 
-use crate::queries::cluster::{Cluster, rows, select};
+use super::rows::{rows, select};
+use crate::in_process::{Layout, LocalCluster};
 use beam_client::{Builder, GraphSet, Inference, Position, Scope, Statement, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
@@ -14,27 +15,19 @@ pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
         .collect()
 }
 
-fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
-    let listing = async {
-        cluster
-            .client
-            .query_statement(&Statement::ignored_axioms(), Position::Latest)
-            .await?
-            .all()
-            .await
-    };
-    cluster.runtime.block_on(listing).unwrap().rows
+fn ignored(cluster: &LocalCluster) -> Vec<beam_client::Row> {
+    cluster.ask(&Statement::ignored_axioms()).unwrap().rows
 }
 
-fn inferring(partitions: usize, facts: &str) -> Cluster {
-    let cluster = Cluster::with(partitions, None, Sizes::default());
+fn inferring(partitions: usize, facts: &str) -> LocalCluster {
+    let cluster = Layout::partitions(partitions).sizes(Sizes::default()).start();
     cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
-    cluster.runtime.block_on(cluster.client.set_inference(Inference::Owl)).unwrap();
+    cluster.block_on(cluster.client.set_inference(Inference::Owl)).unwrap();
     cluster
 }
 
-fn facts_read(cluster: &Cluster, pattern: &str) -> u64 {
-    cluster.runtime.block_on(async {
+fn facts_read(cluster: &LocalCluster, pattern: &str) -> u64 {
+    cluster.block_on(async {
         let mut answer = cluster.client.query(&select(pattern), Position::Latest).await.unwrap();
         while answer.next().await.unwrap().is_some() {}
         answer.summary().unwrap().facts_fetched
@@ -75,7 +68,7 @@ fn a_hub_gets_the_classes_of_its_rare_facts() {
     let many = (0..400).map(|n| format!(":n{n} :p0 :hub ; :unknown :hub . "));
     let facts = String::from_iter(ranges.chain(many));
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         cluster.infer = Some(true);
         cluster.write(&format!("INSERT DATA {{ {facts} :a :p3 :hub . :b :p5 :hub }}")).unwrap();
         assert_eq!(rows(&cluster, ":hub a ?class"), ["<x:C0> ", "<x:C3> ", "<x:C5> "]);
@@ -88,10 +81,10 @@ fn only_the_named_graphs_have_axioms() {
         let facts = ":o1 a :Order GRAPH :team { :Order rdfs:subClassOf :Draft } GRAPH :terms { \
                      :Order rdfs:subClassOf :Record }";
         let mut cluster = inferring(partitions, facts);
-        let before = cluster.version();
+        let before = cluster.snapshot();
         assert_eq!(rows(&cluster, ":o1 a ?class").len(), 3);
 
-        cluster.runtime.block_on(cluster.client.set_ontology_graphs(&["x:terms"])).unwrap();
+        cluster.block_on(cluster.client.set_ontology_graphs(&["x:terms"])).unwrap();
         cluster.write("DELETE { ?s ?p ?o } WHERE { ?s a :Draft ; ?p ?o }").unwrap();
         assert_eq!(rows(&cluster, ":o1 a ?class"), ["<x:Order> ", "<x:Record> "]);
 
@@ -117,23 +110,12 @@ fn a_large_ontology_takes_neither_the_memory_nor_the_read_set_of_a_request() {
         &String::from_iter((0..2200).map(|n| format!(":U{n} owl:unionOf (:A{n} :B{n}) . "))),
     );
     cluster.write("INSERT DATA { :x a :A7 }").unwrap();
-    let client = &cluster.client;
-    cluster.runtime.block_on(async {
-        let query = Statement::new(select(":x a ?class"))
-            .scope(Scope { memory_bytes: Some(2 << 20), ..Scope::default() });
-        assert_eq!(
-            client
-                .query_statement(&query, Position::Latest)
-                .await
-                .unwrap()
-                .all()
-                .await
-                .unwrap()
-                .rows
-                .len(),
-            2
-        );
+    let scope = Scope { memory_bytes: Some(2 << 20), ..Scope::default() };
+    let query = Statement::new(select(":x a ?class")).scope(scope);
+    assert_eq!(cluster.ask(&query).unwrap().rows.len(), 2);
 
+    let client = &cluster.client;
+    cluster.block_on(async {
         let attempts = &std::sync::atomic::AtomicUsize::new(0);
         let counting = client.transaction(|tx| async move {
             assert_eq!(
@@ -169,9 +151,7 @@ fn many_closures_are_derived_within_the_memory_of_a_few() {
         lists * (length + 1)
     );
     let query = Statement::new(select(&pattern)).scope(scope);
-    let counting =
-        async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
-    assert_eq!(cluster.runtime.block_on(counting).unwrap().rows.len(), 1);
+    assert_eq!(cluster.ask(&query).unwrap().rows.len(), 1);
 }
 
 #[test]
@@ -207,7 +187,7 @@ fn special_names_of_other_stores_are_served_or_refused() {
     let mut load = Builder::new();
     let graph = Term::Iri("http://rdf4j.org/schema/rdf4j#nil".into());
     load.insert(["x:a", "x:p", "x:b"].map(|iri| Term::Iri(iri.into())), Some(graph)).unwrap();
-    let error = cluster.runtime.block_on(cluster.client.write(load)).unwrap_err();
+    let error = cluster.block_on(cluster.client.write(load)).unwrap_err();
     assert!(error.to_string().contains("another graph, or none"), "{error}");
 }
 
@@ -216,7 +196,7 @@ fn other_rules_see_the_value_that_a_class_gives() {
     let facts = ":rex a :Dog . :ann :keeps :rex . :Dog rdfs:subClassOf [ owl:onProperty :eats ; owl:hasValue :meat ] .
         :eats rdfs:range :Food . :buys owl:propertyChainAxiom (:keeps :eats) . :Eater owl:onProperty :eats ; owl:someValuesFrom :Food";
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         cluster.infer = Some(true);
         cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
         let found = ["?x a :Food", ":meat a ?x", ":ann :buys ?x", "?x a :Eater"]
@@ -234,12 +214,11 @@ fn other_rules_see_the_value_that_a_class_gives() {
 fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
     let axioms = String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . ")));
     let data = String::from_iter((0..40).map(|n| format!(":n{n} :p {n} . ")));
-    let cluster = Cluster::start(2);
+    let cluster = LocalCluster::start(2);
     let query = Statement::new(select("?x :other ?y")).infer(true);
     let bytes_after = |update: &str| {
         cluster.write(update).unwrap();
         let plan = cluster
-            .runtime
             .block_on(cluster.client.explain_statement(&query, Position::Latest, true))
             .unwrap();
         plan.operators
@@ -278,7 +257,7 @@ fn many_definitions_build_on_one_another() {
         :red a :Dry0 ; :madeOf [ a :Grape0 ] . :juice a :Dry0 ; :has [ a :Grape0 ] . :white a :Kind20
         GRAPH :g { :juice a :Wine . :rose a :Kind3 }";
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         cluster.infer = Some(true);
         cluster.write(&format!("INSERT DATA {{ {schema} {facts} }}")).unwrap();
         assert_eq!(rows(&cluster, "?x a :Kind24"), ["<x:red> ", "<x:white> "]);
@@ -292,11 +271,11 @@ fn many_definitions_build_on_one_another() {
 #[test]
 fn the_w3c_tests_of_rdfs_pass() {
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         if partitions == 1 {
             cluster = cluster.in_second_database();
         }
-        cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+        cluster.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
         w3c::run_entailment(&mut cluster);
     }
 }
@@ -304,8 +283,8 @@ fn the_w3c_tests_of_rdfs_pass() {
 #[test]
 fn versions_rights_graphs_and_updates_have_their_own_answers() {
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
-        let animals = |cluster: &Cluster| rows(cluster, "?x a :Animal").concat();
+        let mut cluster = LocalCluster::start(partitions);
+        let animals = |cluster: &LocalCluster| rows(cluster, "?x a :Animal").concat();
         let schema = "GRAPH :schema { :Dog rdfs:subClassOf :Animal . :feeds rdfs:range :Animal ; \
                       owl:inverseOf :fedBy . :a owl:sameAs :b }";
         cluster
@@ -315,12 +294,12 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
             ))
             .unwrap();
         assert_eq!(animals(&cluster), "");
-        cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+        cluster.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
         assert_eq!(animals(&cluster), "<x:rex> <x:tom> ");
         assert_eq!(rows(&cluster, ":ann :feeds ?x . ?x a :Animal"), ["<x:tom> "]);
         assert_eq!(rows(&cluster, "GRAPH ?g { ?x a :Animal }"), ["<x:g> <x:bo> "]);
         assert_eq!((rows(&cluster, "?x :fedBy ?y").len(), ignored(&cluster).len()), (0, 2));
-        cluster.runtime.block_on(async {
+        cluster.block_on(async {
             let query = Statement::new(select("?x a :Animal"));
             let plan = format!(
                 "{:?}",
@@ -341,7 +320,7 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
                 .unwrap();
             assert_eq!(answer.next().await.unwrap(), None, "the schema is hidden");
         });
-        let before = cluster.version();
+        let before = cluster.snapshot();
         cluster
             .write(
                 "COPY :g TO :copy; INSERT { ?x :is :alive } WHERE { ?x a :Animal }; DROP GRAPH \
@@ -371,10 +350,7 @@ fn callers_share_a_schema_only_if_they_see_the_same_axioms() {
             });
             let query =
                 Statement::new(select(":x a ?class")).scope(Scope { read, ..Scope::default() });
-            let answer = async {
-                cluster.client.query_statement(&query, Position::Latest).await?.all().await
-            };
-            cluster.runtime.block_on(answer).unwrap().rows.len()
+            cluster.ask(&query).unwrap().rows.len()
         };
         let callers = ["terms", "terms data", "terms more", "more", "data"];
         assert_eq!(callers.map(classes), [2, 2, 3, 1, 1]);

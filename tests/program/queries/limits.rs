@@ -1,8 +1,9 @@
 //! What one partition answers within a limit of memory, several partitions answer within the same
 //! limit.
 
-use crate::queries::cluster::{Cluster, PREFIXES, rows};
-use beam_client::{Position, Scope, Statement};
+use super::rows::rows;
+use crate::in_process::{Layout, PREFIXES};
+use beam_client::{Scope, Statement};
 use beam_wire::env::{Size, Sizes};
 
 const NODES: usize = 9_000;
@@ -45,8 +46,9 @@ const QUERIES: [&str; 19] = [
 fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
     let mut expected = Vec::new();
     for partitions in [1, 3] {
-        let cluster =
-            Cluster::with(partitions, None, Sizes::default().with(Size::ResidentTerms, 3000));
+        let cluster = Layout::partitions(partitions)
+            .sizes(Sizes::default().with(Size::ResidentTerms, 3000))
+            .start();
         let padding = "long ".repeat(50);
         for first in (0..NODES).step_by(1000) {
             let facts = |i: usize| {
@@ -69,12 +71,8 @@ fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
         let rows = |query: &str, memory_bytes| {
             let statement = Statement::new(format!("{PREFIXES} {query}"))
                 .scope(Scope { memory_bytes, ..Scope::default() });
-            let asked = async {
-                cluster.client.query_statement(&statement, Position::Latest).await?.all().await
-            };
             cluster
-                .runtime
-                .block_on(asked)
+                .ask(&statement)
                 .unwrap_or_else(|error| panic!("{query} in {partitions}: {error}"))
                 .rows
         };
@@ -89,7 +87,7 @@ fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
 
 #[test]
 fn a_range_of_steps_under_distinct_does_not_follow_each_chain() {
-    let cluster = Cluster::with(1, None, Sizes::default());
+    let cluster = Layout::partitions(1).sizes(Sizes::default()).start();
     let links = |i| [i + 1, 7 * i + 3, 11 * i + 5].map(|to| format!(":n{i} :p :n{} . ", to % 200));
     let facts = String::from_iter((0..200).flat_map(links));
     cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();

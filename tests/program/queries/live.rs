@@ -1,10 +1,11 @@
 //! A view that takes writes has many layers, and cached adjacency lists of other versions than that
 //! of a query.
 
-use crate::queries::cluster::Cluster;
-use crate::queries::partitioned::{generated, network};
+use super::partitioned::{generated, network};
+use crate::in_process::Layout;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::difference;
+use beam_wire::env::sim::amount;
 use beam_wire::env::{Size, Sizes};
 use oxrdf::{GraphNameRef, QuadRef};
 use rand::rngs::StdRng;
@@ -22,8 +23,9 @@ const REPEATED: [&str; 3] = [
 fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versions() {
     for (partitions, numbered_ids) in [(1, usize::MAX), (2, usize::MAX), (1, 150)] {
         let mut chance = StdRng::seed_from_u64(partitions as u64);
-        let mut cluster =
-            Cluster::with(partitions, None, Sizes::tiny().with(Size::NumberedIds, numbered_ids));
+        let mut cluster = Layout::partitions(partitions)
+            .sizes(Sizes::tiny().with(Size::NumberedIds, numbered_ids))
+            .start();
         let mut facts = network(1, 70, 0.0);
         let mut toggled =
             Vec::from_iter(facts.iter().chain(&network(2, 80, 0.0)).map(QuadRef::into_owned));
@@ -31,12 +33,13 @@ fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versio
         cluster.replace(&facts);
 
         let mut versions = Vec::new();
-        for round in 0..36 {
-            if round == 12 {
+        let rounds = amount(12, 36);
+        for round in 0..rounds {
+            if round == rounds / 3 {
                 cluster.set_union(true);
                 versions.clear();
             }
-            if round == 28 {
+            if round == rounds * 7 / 9 {
                 cluster.write("CLEAR GRAPH <http://example.com/g>").unwrap();
                 facts = facts
                     .iter()
@@ -50,7 +53,7 @@ fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versio
                 }
             }
             cluster.replace(&facts);
-            versions.push((cluster.version(), facts.clone()));
+            versions.push((cluster.snapshot(), facts.clone()));
 
             let (old, old_facts) =
                 versions[versions.len().saturating_sub(4)..].choose(&mut chance).unwrap();

@@ -3,10 +3,12 @@
 //! The patterns ask about named individuals, classes and properties, because blank nodes have other
 //! labels there.
 
-use crate::queries::cluster::{Cluster, PREFIXES, rows};
-use crate::queries::inference::numbered;
+use super::inference::numbered;
+use super::rows::rows;
+use crate::in_process::{LocalCluster, PREFIXES};
+use crate::inputs::seed;
+use crate::processes::succeeds;
 use beam_engine::testing::Memory;
-use beam_testbed::output::succeeds;
 use oxrdfio::{RdfFormat, RdfParser};
 use rand::seq::IndexedRandom;
 use rand::{SeedableRng, rngs::StdRng};
@@ -79,7 +81,7 @@ fn random_ontologies_agree_with_owlrl() {
     {
         return beam_testbed::skip("owlrl", "it is not installed: see tests/clients/install.sh");
     }
-    let random = &mut StdRng::seed_from_u64(crate::queries::cluster::seed());
+    let random = &mut StdRng::seed_from_u64(seed());
     let documents = Vec::from_iter((0..ONTOLOGIES).map(|number| document(number, random)));
     let turtle = documents.iter().map(|facts| format!("{PREFIXES} {facts}"));
     let closures = succeeds(
@@ -91,7 +93,7 @@ fn random_ontologies_agree_with_owlrl() {
     );
     let closures = Vec::from_iter(closures.split("\n\n"));
 
-    let mut clusters = [1, 2].map(Cluster::start);
+    let mut clusters = [1, 2].map(LocalCluster::start);
     for (number, facts) in documents.iter().enumerate() {
         let cluster = &mut clusters[number % 2];
         cluster.infer = Some(true);

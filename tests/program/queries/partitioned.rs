@@ -1,6 +1,6 @@
 //! Work that finishes in the views has the results of the model, and sends little.
 
-use crate::queries::cluster::Cluster;
+use crate::in_process::{Layout, LocalCluster};
 use beam_client::Position;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
@@ -56,27 +56,26 @@ fn generated_within(frame: &str, chance: &mut StdRng) -> String {
 
 #[test]
 fn queries_around_a_centre_give_the_results_of_the_model_also_with_frequent_objects() {
-    let is_asked = |(number, _): &(usize, String)| number.is_multiple_of(amount(2, 1));
     for (partitions, skew) in [("2", 0.0), ("3", 0.5), ("5", 0.4), ("2+2", 0.4)] {
         let partitioning: Partitioning = partitions.parse().unwrap();
         let mut chance = StdRng::seed_from_u64(partitioning.count().into());
-        let mut cluster = Cluster::of(partitioning, None, Sizes::tiny());
+        let mut cluster = Layout::three_datacenters(partitions).start();
         let mut plans = String::new();
+        let has_both =
+            |plans: &str| plans.contains("in each partition") && plans.contains("by object");
         for round in 0..2 {
             let facts = network(round, 40, skew);
             cluster.replace(&facts);
             cluster.set_union(round == 1);
-            for (number, query) in
-                (0..120).map(|_| generated(&mut chance)).enumerate().filter(is_asked)
-            {
+            for query in (0..amount(25, 120)).map(|_| generated(&mut chance)) {
                 assert_eq!(difference(&query, &facts, &cluster), None, "{partitions} partitions");
-                if number % 4 == 0 {
+                if !has_both(&plans) {
                     plans
                         .extend(cluster.analyze(&query).into_iter().map(|operator| operator.label));
                 }
             }
         }
-        assert!(plans.contains("in each partition") && plans.contains("by object"), "{plans}");
+        assert!(has_both(&plans), "{plans}");
         assert_eq!(cluster.sizes.never_reached().contains(&Size::FrequentFacts), skew == 0.0);
     }
 }
@@ -84,7 +83,7 @@ fn queries_around_a_centre_give_the_results_of_the_model_also_with_frequent_obje
 #[test]
 fn views_also_finish_queries_in_named_graphs_and_at_exact_versions() {
     let mut chance = StdRng::seed_from_u64(1);
-    let mut cluster = Cluster::start(3);
+    let mut cluster = LocalCluster::start(3);
     let mut facts = network(1, 30, 0.3);
     for (seed, graph) in [(2, "g"), (3, "h")] {
         facts.extend(
@@ -94,7 +93,7 @@ fn views_also_finish_queries_in_named_graphs_and_at_exact_versions() {
         );
     }
     cluster.replace(&facts);
-    let exact = cluster.version();
+    let exact = cluster.snapshot();
 
     for (position, outer, frame) in [
         (Position::Latest, "QUERY", "GRAPH ?g { BODY }"),
@@ -113,13 +112,13 @@ fn views_also_finish_queries_in_named_graphs_and_at_exact_versions() {
     }
 }
 
-fn is_finished_in_views(cluster: &Cluster, query: &str) -> bool {
+fn is_finished_in_views(cluster: &LocalCluster, query: &str) -> bool {
     cluster.analyze(query).iter().any(|operator| operator.label.contains("in each partition"))
 }
 
 #[test]
 fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
-    let mut cluster = Cluster::with(4, None, Sizes::default());
+    let mut cluster = Layout::partitions(4).sizes(Sizes::default()).start();
     let facts = network(1, 2000, 0.0);
     cluster.replace(&facts);
     let traffic = |query: &str| {
@@ -145,21 +144,11 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
         // The first operator has the calls of planning, which may renew statistics in all
         // partitions.
         let asked = operators.into_iter().skip(1).flat_map(|operator| operator.traffic);
-        let partition_of =
-            |view: &str| view.trim_start_matches("view-").parse::<usize>().unwrap() / 2;
-        assert_eq!(
-            BTreeSet::from_iter(asked.map(|asked| partition_of(asked.view.as_str()))).len(),
-            1
-        );
+        assert_eq!(BTreeSet::from_iter(asked.map(|asked| asked.view)).len(), 1);
     }
     let requests = |node: usize| {
         let query = format!("ASK {{ ?s {} {} }}", iri("p"), iri(&format!("n{node}")));
-        let summary = cluster
-            .runtime
-            .block_on(cluster.client.query_all(&query, cluster.position))
-            .unwrap()
-            .summary;
-        summary.requests - summary.hedges
+        cluster.requests(&query)
     };
     assert_eq!(
         (110..120).map(requests).min(),
@@ -171,18 +160,10 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
 #[test]
 fn a_view_with_several_ranges_gets_one_fragment() {
     let requests = |partitioning: &str| {
-        let mut cluster = Cluster::of(partitioning.parse().unwrap(), None, Sizes::default());
+        let mut cluster = Layout::partitioned(partitioning).sizes(Sizes::default()).start();
         cluster.replace(&network(1, 2000, 0.0));
         let query = "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?s ?o { ?s ?p ?o } }";
-        let ask = |_| {
-            let summary = cluster
-                .runtime
-                .block_on(cluster.client.query_all(query, cluster.position))
-                .unwrap()
-                .summary;
-            summary.requests - summary.hedges
-        };
-        (0..10).map(ask).min()
+        (0..10).map(|_| cluster.requests(query)).min()
     };
     assert_eq!(requests("3+1"), requests("4"));
 }

@@ -1,9 +1,11 @@
 //! Searches in indexes give what a scan of the same facts in memory gives, with the same scores.
 
-use crate::queries::cluster::{Cluster, PREFIXES, rows, select, sorted};
+use super::rows::{rows, select, sorted};
+use crate::in_process::{LocalCluster, PREFIXES};
 use beam_client::{Analyzer, GraphSet, Position, SETTINGS_GRAPH, Scope, Statement};
 use beam_engine::testing::{Database, Memory, convert};
 use beam_testbed::eventually;
+use beam_wire::env::sim::amount;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 
@@ -66,23 +68,19 @@ fn random_fact(random: &mut StdRng) -> String {
     (0..2).map(|_| places.choose(random).unwrap().as_str()).collect()
 }
 
-fn write(cluster: &Cluster, memory: &mut Memory, update: &str) {
+fn write(cluster: &LocalCluster, memory: &mut Memory, update: &str) {
     let update = format!("{PREFIXES} {update}");
-    cluster.runtime.block_on(cluster.client.update(&update)).unwrap();
+    cluster.block_on(cluster.client.update(&update)).unwrap();
     let facts = memory.update(&update, None).unwrap();
     memory.replace(&facts);
 }
 
-fn wait_for_index(cluster: &Cluster, pattern: &str) {
+fn wait_for_index(cluster: &LocalCluster, pattern: &str) {
     let query = Statement::new(select(pattern));
     let plan = || {
         format!(
             "{:?}",
-            cluster.runtime.block_on(cluster.client.explain_statement(
-                &query,
-                Position::Latest,
-                true
-            ))
+            cluster.block_on(cluster.client.explain_statement(&query, Position::Latest, true))
         )
     };
     eventually("the index is used")
@@ -92,8 +90,8 @@ fn wait_for_index(cluster: &Cluster, pattern: &str) {
 
 #[test]
 fn indexes_agree_with_a_scan_at_every_version() {
-    for partitions in [1, 2, 5] {
-        let (mut cluster, mut memory) = (Cluster::start(partitions), Memory::default());
+    for &partitions in amount(&[1, 2][..], &[1, 2, 5]) {
+        let (mut cluster, mut memory) = (LocalCluster::start(partitions), Memory::default());
         let random = &mut StdRng::seed_from_u64(partitions as u64);
         let facts = Vec::from_iter((0..300).map(|_| random_fact(random)));
         write(&cluster, &mut memory, &format!("INSERT DATA {{ {} }}", facts[..150].concat()));
@@ -108,7 +106,7 @@ fn indexes_agree_with_a_scan_at_every_version() {
         }
         wait_for_index(&cluster, "?s text:query (:words :stemmed :keyword 'river')");
         let mut past = Vec::new();
-        for round in 0..16 {
+        for round in 0..amount(11, 16) {
             let [deletes, inserts] = [(); 2].map(|()| {
                 String::from_iter((0..20).map(|_| facts.choose(random).unwrap().as_str()))
             });
@@ -128,7 +126,7 @@ fn indexes_agree_with_a_scan_at_every_version() {
                     expected,
                     "{pattern} in round {round} on {partitions}"
                 );
-                past.push((cluster.version(), pattern, expected));
+                past.push((cluster.snapshot(), pattern, expected));
             }
         }
         assert!(past.iter().filter(|(.., rows)| rows.is_empty()).count() < past.len() / 2);
@@ -146,7 +144,7 @@ fn indexes_agree_with_a_scan_at_every_version() {
     }
 }
 
-fn filters_use_the_index(cluster: &Cluster, memory: &mut Memory) {
+fn filters_use_the_index(cluster: &LocalCluster, memory: &mut Memory) {
     write(cluster, memory, "INSERT DATA { :a :words 'Großer Ölbaum'@de, 'grosser olbaum' }");
     for filter in
         ["CONTAINS(?o, 'ßer Ölb')", "STRSTARTS(LCASE(?o), 'groß')", "REGEX(?o, 'ÖLBAU.$', 'i')"]
@@ -159,16 +157,14 @@ fn filters_use_the_index(cluster: &Cluster, memory: &mut Memory) {
     assert_eq!(rows(cluster, with_iris), rows(memory, with_iris));
 }
 
-fn hidden_graphs_change_no_score(cluster: &Cluster, memory: &Memory) {
+fn hidden_graphs_change_no_score(cluster: &LocalCluster, memory: &Memory) {
     let search = "{ (?s ?score) text:query (:stemmed 'rivers') }";
     let scope = Scope {
         read: Some(GraphSet { default: false, named: ["x:g1".into()].into() }),
         ..Scope::default()
     };
     let query = Statement::new(select(search)).union_default_graph(true).scope(scope);
-    let found = cluster.runtime.block_on(async {
-        cluster.client.query_statement(&query, Position::Latest).await?.all().await
-    });
+    let found = cluster.ask(&query);
     assert_eq!(sorted(convert(&found.unwrap().rows)), rows(memory, &format!("GRAPH :g1 {search}")));
 }
 
@@ -278,7 +274,7 @@ fn what_is_not_served_is_an_error() {
 
 #[test]
 fn an_index_of_another_predicate_hides_no_label() {
-    let cluster = Cluster::start(1);
+    let cluster = LocalCluster::start(1);
     let index = format!("<{SETTINGS_GRAPH}> <{}> rdfs:comment", Analyzer::Words.setting());
     let facts = ":a rdfs:label 'river' . :b rdfs:comment 'river'";
     cluster

@@ -1,7 +1,8 @@
 //! Validation gives the reports of the W3C's tests, and a commit is refused exactly if its version
 //! would not conform.
 
-use crate::queries::cluster::{Cluster, PREFIXES, rows};
+use super::rows::rows;
+use crate::in_process::{Layout, LocalCluster, PREFIXES};
 use beam_client::{
     Builder, ClientError, Inference, OnConflict, Position, Revert, SHAPES_GRAPH, Statement, Term,
     ValidationReport,
@@ -13,9 +14,11 @@ use beam_wire::env::Sizes;
 use oxrdf::Dataset;
 use oxrdfio::{RdfFormat, RdfParser};
 
-pub fn validate(cluster: &Cluster, shapes: &[[Term; 3]]) -> Result<ValidationReport, ClientError> {
+pub fn validate(
+    cluster: &LocalCluster,
+    shapes: &[[Term; 3]],
+) -> Result<ValidationReport, ClientError> {
     cluster
-        .runtime
         .block_on(cluster.client.validate(&Statement::validation(shapes, None)?, Position::Latest))
 }
 
@@ -70,7 +73,7 @@ fn the_w3c_tests_of_shacl_pass() {
         .unwrap()
         .found;
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         if partitions == 2 {
             cluster = cluster.in_second_database();
         }
@@ -127,7 +130,7 @@ fn violates<T: std::fmt::Debug>(outcome: Result<T, ClientError>) {
 
 #[test]
 fn shapes_hold_on_every_route() {
-    let cluster = Cluster::start(2);
+    let cluster = LocalCluster::start(2);
     let writer = cluster.writer();
     let owned_by = |owner: &str| ["x:car", "x:owner", owner].map(iri);
     let shape =
@@ -135,13 +138,13 @@ fn shapes_hold_on_every_route() {
     let add_shape = format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}");
     cluster.write("INSERT DATA { :car a :Car }").unwrap();
     violates(cluster.write(&add_shape));
-    let Position::Exact(after) = cluster.version() else { unreachable!() };
+    let after = cluster.version();
     cluster
         .write(&format!("INSERT DATA {{ GRAPH :g {{ :car :owner :ann }} }}; {add_shape}"))
         .unwrap();
-    let Position::Exact(until) = cluster.version() else { unreachable!() };
+    let until = cluster.version();
     violates(cluster.write("DROP GRAPH :g"));
-    cluster.runtime.block_on(async {
+    cluster.block_on(async {
         assert_eq!(
             writer.update(&format!("DROP GRAPH <{SHAPES_GRAPH}>")).await.unwrap_err().code(),
             Some(Code::Denied)
@@ -200,8 +203,8 @@ fn shapes_hold_on_every_route() {
 /// segment.
 #[test]
 fn neither_shapes_nor_settings_are_data() {
-    let mut cluster = Cluster::start(1);
-    cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+    let mut cluster = LocalCluster::start(1);
+    cluster.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
     cluster.infer = Some(false);
     cluster
         .write(&format!("INSERT DATA {{ :s :p 0 GRAPH <{SHAPES_GRAPH}> {{ :s :p 1 }} }}"))
@@ -214,7 +217,7 @@ fn neither_shapes_nor_settings_are_data() {
 
 #[test]
 fn a_query_reads_a_list_of_the_shapes_graph() {
-    let cluster = Cluster::start(1);
+    let cluster = LocalCluster::start(1);
     let select = "PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#> SELECT $this { $this \
                   <x:seats> ?n FILTER NOT EXISTS { GRAPH $shapesGraph { $currentShape \
                   <x:allows>/rdf:rest*/rdf:first ?n } } }";
@@ -231,7 +234,7 @@ fn a_query_reads_a_list_of_the_shapes_graph() {
 
 #[test]
 fn shapes_that_cannot_be_kept_are_refused() {
-    let cluster = Cluster::start(1);
+    let cluster = LocalCluster::start(1);
     for (constraint, says) in [
         ("sh:not :S", "refers to itself"),
         ("sh:path :p ; sh:minCount 'one'", "whole number"),
@@ -256,15 +259,15 @@ fn shapes_that_cannot_be_kept_are_refused() {
     }
 }
 
-pub fn stored(cluster: &Cluster) -> Vec<[Term; 3]> {
+pub fn stored(cluster: &LocalCluster) -> Vec<[Term; 3]> {
     let reading = async {
         cluster.client.graph(Some(&iri(SHAPES_GRAPH)), Position::Latest).await?.all().await
     };
-    cluster.runtime.block_on(reading).unwrap().triples
+    cluster.block_on(reading).unwrap().triples
 }
 
-fn with_shapes(shapes: &str, data: &str) -> Cluster {
-    let cluster = Cluster::with(1, None, Sizes::default());
+fn with_shapes(shapes: &str, data: &str) -> LocalCluster {
+    let cluster = Layout::partitions(1).sizes(Sizes::default()).start();
     cluster
         .write(&format!("INSERT DATA {{ {data} GRAPH <{SHAPES_GRAPH}> {{ {shapes} }} }}"))
         .unwrap();
@@ -273,7 +276,7 @@ fn with_shapes(shapes: &str, data: &str) -> Cluster {
 
 /// Whether the shapes let some facts in.
 #[track_caller]
-fn passes(cluster: &Cluster, facts: &str) -> bool {
+fn passes(cluster: &LocalCluster, facts: &str) -> bool {
     match cluster.write(&format!("INSERT DATA {{ {facts} }}")) {
         Err(ClientError::Violation(_)) => false,
         outcome => outcome.map(|()| true).unwrap(),
@@ -371,7 +374,7 @@ fn the_queries_of_a_request_see_its_vocabulary() {
     let parsed = RdfParser::from_format(RdfFormat::Turtle).for_slice(&text);
     let shapes = Vec::from_iter(parsed.map(|quad| from_quad(quad.unwrap()).unwrap().fact));
     for partitions in [1, 2] {
-        let cluster = Cluster::start(partitions);
+        let cluster = LocalCluster::start(partitions);
         let nodes =
             String::from_iter((0..50).map(|n| format!(":van{n} a :Van . :boat{n} a :Boat . ")));
         cluster.write(&format!("INSERT DATA {{ {nodes} }}")).unwrap();
@@ -384,8 +387,8 @@ fn the_queries_of_a_request_see_its_vocabulary() {
 
 #[test]
 fn a_setting_skips_what_cannot_run() {
-    let cluster = Cluster::start(2);
-    let skip = |is_on| cluster.runtime.block_on(cluster.client.set_skip_unusable_shapes(is_on));
+    let cluster = LocalCluster::start(2);
+    let skip = |is_on| cluster.block_on(cluster.client.set_skip_unusable_shapes(is_on));
     let shapes = ":S sh:targetClass :Car ; sh:property [ sh:path :id ; sh:minCount 1 ; sh:pattern \
                   '(?<=a)b' ]";
     let load =
@@ -439,7 +442,7 @@ fn a_setting_lets_warnings_pass() {
     let shapes = ":S sh:targetClass :Car ; sh:property [ sh:path :owner ; sh:minCount 1 ; \
                   sh:severity sh:Warning ], [ sh:path :id ; sh:maxCount 1 ]";
     let cluster = with_shapes(shapes, "");
-    let allow = |is_on| cluster.runtime.block_on(cluster.client.set_allow_shacl_warnings(is_on));
+    let allow = |is_on| cluster.block_on(cluster.client.set_allow_shacl_warnings(is_on));
     assert!(!passes(&cluster, ":car a :Car"));
     allow(true).unwrap();
     assert_eq!(
@@ -472,13 +475,13 @@ fn each_linked_graph_is_validated_by_itself() {
                 :owner ; sh:minCount 1 ] } }";
     let writer = cluster.writer();
     let by_writer = |update| {
-        cluster.runtime.block_on(writer.update(&format!("{PREFIXES} {update}"))).unwrap_err().code()
+        cluster.block_on(writer.update(&format!("{PREFIXES} {update}"))).unwrap_err().code()
     };
     assert_eq!(by_writer(rule), Some(Code::Denied));
     violates(cluster.write(rule));
     cluster.write(&format!("{rule} ; INSERT DATA {{ GRAPH :b {{ :car :owner :bob }} }}")).unwrap();
     assert_eq!(by_writer("DROP GRAPH :rules"), Some(Code::Denied));
-    let as_a_gateway = cluster.runtime.block_on(async {
+    let as_a_gateway = cluster.block_on(async {
         let mut upload = cluster.client.on_behalf_of("token".parse().unwrap()).bulk().await?;
         upload.clear_graph(Some(&iri("x:rules")));
         upload.commit().await
@@ -526,13 +529,10 @@ fn shapes_may_be_larger_than_an_entry() {
         builder
     };
     let writer = cluster.writer();
-    assert_eq!(
-        cluster.runtime.block_on(writer.write(shapes())).unwrap_err().code(),
-        Some(Code::Denied)
-    );
-    violates(cluster.runtime.block_on(cluster.client.write(shapes())));
+    assert_eq!(cluster.block_on(writer.write(shapes())).unwrap_err().code(), Some(Code::Denied));
+    violates(cluster.block_on(cluster.client.write(shapes())));
     assert!(passes(&cluster, ":car a :Asset"));
-    cluster.runtime.block_on(cluster.client.write(shapes())).unwrap();
+    cluster.block_on(cluster.client.write(shapes())).unwrap();
     assert!(!passes(&cluster, ":van a :Car"));
 }
 
@@ -562,6 +562,6 @@ fn a_distant_result_keeps_its_severity() {
         (0..40).map(|n| format!(":a{n} :next :a{0} . :b{n} :next :b{0} . ", n + 1)),
     );
     let cluster = with_shapes(shapes, &(lists + ":a40 :odd 1 . :b40 :bad 1"));
-    cluster.runtime.block_on(cluster.client.set_allow_shacl_warnings(true)).unwrap();
+    cluster.block_on(cluster.client.set_allow_shacl_warnings(true)).unwrap();
     assert_eq!([":a0 a :Head", ":b0 a :Head"].map(|facts| passes(&cluster, facts)), [true, false]);
 }

@@ -1,9 +1,10 @@
 //! A generated write is refused exactly if its version would not conform as a whole, under
 //! generated and published shapes.
 
-use crate::queries::cluster::{Cluster, seed};
-use crate::queries::inference::numbered;
-use crate::queries::shapes::{stored, validate};
+use super::inference::numbered;
+use super::shapes::{stored, validate};
+use crate::in_process::{Layout, LocalCluster};
+use crate::inputs::seed;
 use beam_client::{Builder, ClientError, SHAPES_GRAPH, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
@@ -78,16 +79,16 @@ const FACTS: [&str; 6] = [
 /// Two clusters with the same data, of which only one has the shapes. The other is validated as a
 /// whole.
 struct Twins {
-    guarded: Cluster,
-    free: Cluster,
+    guarded: LocalCluster,
+    free: LocalCluster,
     refusals: usize,
 }
 
 impl Twins {
     fn with(sizes: Sizes) -> Twins {
         Twins {
-            guarded: Cluster::with(2, None, sizes.clone()),
-            free: Cluster::with(1, None, sizes),
+            guarded: Layout::partitions(2).sizes(sizes.clone()).start(),
+            free: Layout::partitions(1).sizes(sizes).start(),
             refusals: 0,
         }
     }
@@ -126,7 +127,7 @@ impl Twins {
 fn writes_under_generated_shapes_agree_with_whole_validation() {
     let mut twins = Twins::with(Sizes::tiny());
     let random = &mut StdRng::seed_from_u64(seed());
-    let writes = amount(10, 20);
+    let writes = amount(5, 20);
     for constraint in CONSTRAINTS {
         let [target, path] = [&TARGETS[..], &PATHS].map(|list| list.choose(random).unwrap());
         let text = numbered(
@@ -173,7 +174,7 @@ fn writes_under_published_shapes_agree_with_whole_validation() {
             dcat,
             "Catalog Distribution Distribution Relationship",
             "dataset accessURL accessURL byteSize hadRole",
-            40,
+            amount(20, 40),
         ),
     ];
     let mut twins = Twins::with(Sizes::default());
@@ -194,7 +195,7 @@ fn writes_under_published_shapes_agree_with_whole_validation() {
         let skips = [settings, skip, Term::Literal { lexical: "true".into(), datatype }];
         builder.insert(skips, Some(Term::Iri(SHAPES_GRAPH.into()))).unwrap();
         twins.clear();
-        twins.guarded.runtime.block_on(twins.guarded.client.write(builder)).unwrap();
+        twins.guarded.block_on(twins.guarded.client.write(builder)).unwrap();
         let shapes = stored(&twins.guarded);
         assert!(shapes.iter().any(|fact| fact[1] == Term::Iri(format!("{SH}targetClass"))));
 

@@ -1,8 +1,9 @@
 //! A query that is split over replicas has the answer of the whole query. With small batches, a few
 //! thousand facts make a query large.
 
-use crate::queries::cluster::{Cluster, sorted};
-use beam_client::{Position, Scope, Statement};
+use super::rows::sorted;
+use crate::in_process::{Layout, LocalCluster, has_run_in_own_process};
+use beam_client::{Scope, Statement};
 use beam_engine::finished_splits;
 use beam_engine::testing::differential::{compare, iri};
 use beam_engine::testing::{Database, values};
@@ -67,14 +68,15 @@ fn dataset(subjects: std::ops::Range<u64>) -> Dataset {
 }
 
 /// The views have deleted facts and several segments.
-fn loaded(subjects: u64, sizes: Sizes) -> (Cluster, Dataset) {
-    let mut cluster = Cluster::with_replicas(
-        REPLICAS,
-        sizes
-            .with(Size::BatchRows, subjects as usize / 3)
-            .with(Size::BatchCells, 1 << 20)
-            .with(Size::NumberedIds, usize::MAX),
-    );
+fn loaded(subjects: u64, sizes: Sizes) -> (LocalCluster, Dataset) {
+    let mut cluster = Layout::replicas(REPLICAS)
+        .sizes(
+            sizes
+                .with(Size::BatchRows, subjects as usize / 3)
+                .with(Size::BatchCells, 1 << 20)
+                .with(Size::NumberedIds, usize::MAX),
+        )
+        .start();
     cluster.replace(&dataset(0..subjects - 100));
     let last = dataset(20..subjects);
     cluster.replace(&last);
@@ -97,6 +99,10 @@ fn rows_of(database: &dyn Database, query: &str) -> Vec<String> {
 // Finds Bug::LastRangeLost.
 #[test]
 fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
+    if has_run_in_own_process() {
+        return;
+    }
+
     let (cluster, dataset) = loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1));
     let plain = values::plain(&dataset);
     let mut unsplit = Vec::new();
@@ -114,17 +120,20 @@ fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
 
 #[test]
 fn generated_queries_have_their_answers_on_four_replicas() {
+    if has_run_in_own_process() {
+        return;
+    }
+
     // Some queries pair all subjects, and the plain engine must hold their results in memory.
     let (mut cluster, dataset) = loaded(SUBJECTS / 5, Sizes::tiny().with(Size::SplitWork, 1));
     let before = finished_splits();
     values::compare(&cluster, &dataset, 0..amount(100, 2000));
     assert!(finished_splits() > before + 5, "{} queries were split", finished_splits() - before);
 
-    cluster = Cluster::with_replicas(
-        REPLICAS,
-        Sizes::tiny().with(Size::SplitWork, 1).with(Size::BatchRows, 4),
-    );
-    compare(&mut cluster, amount(0..2, 0..12), 3, |cluster, [dataset, _], _| {
+    cluster = Layout::replicas(REPLICAS)
+        .sizes(Sizes::tiny().with(Size::SplitWork, 1).with(Size::BatchRows, 4))
+        .start();
+    compare(&mut cluster, amount(0..1, 0..12), 3, |cluster, [dataset, _], _| {
         cluster.replace(dataset)
     });
 }
@@ -133,15 +142,7 @@ fn generated_queries_have_their_answers_on_four_replicas() {
 fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
     let (cluster, dataset) =
         loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1).with(Size::SplitBytes, 2048));
-    let requests = |query: &str| {
-        let text = format!("{} {query}", values::PREFIXES);
-        let summary = cluster
-            .runtime
-            .block_on(cluster.client.query_all(&text, Position::Latest))
-            .unwrap()
-            .summary;
-        (summary.requests - summary.hedges) as usize
-    };
+    let requests = |query: &str| cluster.requests(&format!("{} {query}", values::PREFIXES));
     for query in NEVER_SPLIT {
         assert!((0..5).all(|_| requests(query) <= REPLICAS), "{query}");
     }
@@ -158,6 +159,10 @@ fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
 
 #[test]
 fn all_ranges_have_the_time_and_the_rights_of_their_query() {
+    if has_run_in_own_process() {
+        return;
+    }
+
     let (cluster, _) = loaded(SUBJECTS, Sizes::tiny().with(Size::SplitWork, 1));
     let hidden = String::from_iter(
         (0..200)
@@ -176,10 +181,7 @@ fn all_ranges_have_the_time_and_the_rights_of_their_query() {
         .scope(scope);
     let before = finished_splits();
     let is_split = (0..50).any(|_| {
-        let asked = async {
-            cluster.client.query_statement(&statement, Position::Latest).await?.all().await
-        };
-        let rows = beam_engine::testing::convert(&cluster.runtime.block_on(asked).unwrap().rows);
+        let rows = beam_engine::testing::convert(&cluster.ask(&statement).unwrap().rows);
         assert_eq!(rows, [[Some(Literal::from(SUBJECTS as i64 - 20).into())]]);
         finished_splits() > before
     });

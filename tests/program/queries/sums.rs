@@ -1,6 +1,7 @@
 //! Sums of floats and doubles are exact, however threads, replicas and partitions divide the rows.
 
-use crate::queries::cluster::{Cluster, sorted};
+use super::rows::sorted;
+use crate::in_process::Layout;
 use beam_engine::testing::differential::iri;
 use beam_engine::testing::{Database, Memory, values};
 use beam_wire::env::{Size, Sizes};
@@ -86,13 +87,13 @@ fn sums_are_the_same_with_threads_replicas_and_partitions() {
     let dataset = dataset();
     let plain = values::plain(&dataset);
     let sizes = || Sizes::tiny().with(Size::BatchRows, 100).with(Size::BatchCells, 1 << 20);
-    let starts: [&dyn Fn() -> Cluster; 3] = [
-        &|| Cluster::with_cores(4, sizes()),
-        &|| Cluster::with_replicas(3, sizes().with(Size::SplitWork, 1)),
-        &|| Cluster::with(3, None, sizes()),
+    let layouts = [
+        Layout::one_node().sizes(sizes()),
+        Layout::replicas(3).sizes(sizes().with(Size::SplitWork, 1)),
+        Layout::partitions(3).sizes(sizes()),
     ];
-    for (number, start) in starts.into_iter().enumerate() {
-        let mut cluster = start();
+    for (number, layout) in layouts.into_iter().enumerate() {
+        let mut cluster = layout.start();
         cluster.replace(&dataset);
         for kind in KINDS {
             for query in QUERIES.map(|query| query.replace("KIND", &format!(":{kind}"))) {

@@ -1,7 +1,7 @@
 //! Many keys of a pattern with a variable predicate are read page by page. The rows of a key may
 //! lie in several pages.
 
-use crate::queries::cluster::Cluster;
+use crate::in_process::Layout;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
 use beam_wire::env::{Size, Sizes};
@@ -26,7 +26,7 @@ fn dense_keys_find_all_their_facts() {
 
     let sizes = Sizes::default().with(Size::CachedKeys, 4).with(Size::BulkFacts, 4);
     for partitions in [1, 2] {
-        let mut cluster = Cluster::with(partitions, None, sizes.clone());
+        let mut cluster = Layout::partitions(partitions).sizes(sizes.clone()).start();
         cluster.replace(&facts);
         for pattern in ["?s ?p ?o", "?o ?p ?s"] {
             let query = format!("SELECT ?s ?p ?o {{ ?s :is :Chosen . {pattern} }}");

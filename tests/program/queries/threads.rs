@@ -1,6 +1,7 @@
 //! Answers do not depend on the number of threads. With tiny sizes, a morsel has a few rows.
 
-use crate::queries::cluster::{Cluster, sorted};
+use super::rows::sorted;
+use crate::in_process::{Layout, LocalCluster, has_run_in_own_process};
 use beam_client::{ClientError, Position, Scope, Statement};
 use beam_engine::testing::differential::iri;
 use beam_engine::testing::generate::Generator;
@@ -13,8 +14,6 @@ use oxrdf::{Dataset, GraphName, Literal, Quad};
 use std::time::Duration;
 
 const CORES: [usize; 3] = [1, 2, 16];
-const SUBJECTS: u64 = 600;
-
 /// One query for each way in which work is divided. Their results have one right set of rows.
 const PIPELINES: &[&str] = &[
     "SELECT * { ?s ?p ?o }",
@@ -57,13 +56,14 @@ fn dataset() -> Dataset {
             GraphName::DefaultGraph,
         )
     };
-    let mut dataset = values::dataset(0..SUBJECTS);
-    dataset.extend((0..SUBJECTS).map(float));
+    let subjects = amount(0..300, 0..600);
+    let mut dataset = values::dataset(subjects.clone());
+    dataset.extend(subjects.map(float));
     dataset
 }
 
-fn loaded(cores: usize, sizes: &Sizes, dataset: &Dataset) -> Cluster {
-    let mut cluster = Cluster::with_cores(cores, sizes.clone());
+fn loaded(cores: usize, sizes: &Sizes, dataset: &Dataset) -> LocalCluster {
+    let mut cluster = Layout::one_node().cores(cores).sizes(sizes.clone()).start();
     cluster.replace(dataset);
     cluster
 }
@@ -86,7 +86,7 @@ fn any_number_of_threads_gives_the_same_rows_in_the_same_order() {
     };
     let written = PIPELINES.iter().chain(ORDER_DEPENDENT).map(|query| query.to_string());
     let mut differing = Vec::new();
-    for query in written.chain((0..amount(63, 420)).map(generate)) {
+    for query in written.chain((0..amount(63, 420)).step_by(amount(3, 1)).map(generate)) {
         let [one, others @ ..] = clusters
             .each_ref()
             .map(|cluster| cluster.query(&with_prefixes(&query), None).expect(&query));
@@ -97,13 +97,20 @@ fn any_number_of_threads_gives_the_same_rows_in_the_same_order() {
 
 #[test]
 fn divided_work_gives_the_answers_of_the_plain_engine_also_if_it_spills() {
+    if has_run_in_own_process() {
+        return;
+    }
+
     let dataset = dataset();
     let plain = values::plain(&dataset);
     let in_memory =
         Sizes::tiny().with(Size::SpilledBytes, usize::MAX).with(Size::ReleasedBytes, usize::MAX);
-    let all_sizes = [Sizes::tiny(), in_memory];
-    let clusters =
-        all_sizes.each_ref().map(|sizes| CORES.map(|cores| loaded(cores, sizes, &dataset)));
+    let mut clusters = Vec::new();
+    for sizes in [Sizes::tiny(), in_memory] {
+        for &cores in amount(&[1, 16][..], &CORES) {
+            clusters.push(loaded(cores, &sizes, &dataset));
+        }
+    }
 
     for query in PIPELINES {
         let rows_of = |database: &dyn Database| {
@@ -112,7 +119,7 @@ fn divided_work_gives_the_answers_of_the_plain_engine_also_if_it_spills() {
             (sorted(rows), in_order)
         };
         let expected = rows_of(&plain);
-        for (number, cluster) in clusters.as_flattened().iter().enumerate() {
+        for (number, cluster) in clusters.iter().enumerate() {
             let before = beam_cores::parallel_time();
             assert!(rows_of(cluster) == expected, "cluster {number}: {query}");
             assert!(
@@ -125,6 +132,10 @@ fn divided_work_gives_the_answers_of_the_plain_engine_also_if_it_spills() {
 
 #[test]
 fn all_threads_of_a_query_keep_its_limits_and_give_their_cores_back() {
+    if has_run_in_own_process() {
+        return;
+    }
+
     let cluster = loaded(16, &Sizes::tiny().with(Size::SpilledBytes, usize::MAX), &dataset());
     let ask = |query: &str, scope: Scope, limit: Duration| {
         let (client, statement) =
@@ -132,7 +143,6 @@ fn all_threads_of_a_query_keep_its_limits_and_give_their_cores_back() {
         let asked =
             async { client.query_statement(&statement, Position::Latest).await?.all().await };
         cluster
-            .runtime
             .block_on(asked)
             .map(|result| result.rows.len())
             .map_err(|error: ClientError| error.code())
@@ -161,5 +171,5 @@ fn all_threads_of_a_query_keep_its_limits_and_give_their_cores_back() {
         anyhow::Ok(times.last_chunk().is_some_and(|[a, _, _, b]| a == b))
     };
     let rests = beam_testbed::eventually("all helpers have stopped").every_ms(50);
-    cluster.runtime.block_on(rests.sees(parallel_time, |has_stopped| *has_stopped)).unwrap();
+    cluster.block_on(rests.sees(parallel_time, |has_stopped| *has_stopped)).unwrap();
 }

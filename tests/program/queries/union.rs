@@ -1,6 +1,6 @@
 //! The union of all graphs and the settings, on one partition and on two.
 
-use crate::queries::cluster::Cluster;
+use crate::in_process::LocalCluster;
 use beam_client::{
     Builder, Client, ClientError, Dataset as Named, GraphSet, Position, SETTINGS_GRAPH, Scope,
     Statement, Term, UNION_GRAPH,
@@ -19,9 +19,9 @@ const OBJECTS: &str = "SELECT ?o { ?s ?p ?o }";
 #[test]
 fn the_union_and_the_settings() {
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
+        let mut cluster = LocalCluster::start(partitions);
         let (admin, writer) = (cluster.client.clone(), cluster.writer());
-        cluster.runtime.block_on(async {
+        cluster.block_on(async {
             the_hint_says_where_the_facts_are(&admin).await;
             requests_and_the_setting_choose_the_default_graph(&admin).await;
             the_union_is_that_of_the_readable_graphs(&admin).await;
@@ -277,7 +277,7 @@ async fn the_settings_outlast_a_clear_of_all_graphs(admin: &Client, writer: &Cli
 
 /// Some triples are in more graphs than a page of a segment has rows. Each version moves triples to
 /// other graphs.
-fn a_triple_counts_once_in_all_layers_and_versions(cluster: &mut Cluster) {
+fn a_triple_counts_once_in_all_layers_and_versions(cluster: &mut LocalCluster) {
     let dataset = |step: usize| -> Dataset {
         let quad = |i: usize, predicate, to: usize, graph: usize| {
             let graph =
@@ -302,7 +302,7 @@ fn a_triple_counts_once_in_all_layers_and_versions(cluster: &mut Cluster) {
     let mut versions = Vec::new();
     for dataset in [0, 1].map(dataset) {
         cluster.replace(&dataset);
-        versions.push((cluster.version(), dataset));
+        versions.push((cluster.snapshot(), dataset));
         for (position, dataset) in &versions {
             cluster.position = *position;
             for query in queries {

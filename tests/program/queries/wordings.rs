@@ -1,10 +1,13 @@
 //! Equivalent wordings of a query do about the same work. Work is counted in rows and requests,
 //! never in time.
 
-use crate::queries::cluster::{Cluster, seed, sorted};
+use super::rows::sorted;
+use crate::in_process::{Layout, LocalCluster};
+use crate::inputs::seed;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::iri;
 use beam_engine::testing::grammar::WORDINGS;
+use beam_wire::env::sim::amount;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::query::Operator;
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term};
@@ -79,7 +82,7 @@ fn filled(wordings: &str, chance: &mut StdRng) -> Vec<String> {
 }
 
 /// The rows of the busiest operator, and those that the requests to views count as.
-fn work(cluster: &Cluster, query: &str) -> u64 {
+fn work(cluster: &LocalCluster, query: &str) -> u64 {
     let operators = cluster.analyze(query);
     let requests = operators
         .iter()
@@ -89,7 +92,7 @@ fn work(cluster: &Cluster, query: &str) -> u64 {
         + REQUEST_ROWS * requests.sum::<u64>()
 }
 
-fn plan(cluster: &Cluster, query: &str) -> String {
+fn plan(cluster: &LocalCluster, query: &str) -> String {
     let line = |operator: Operator| {
         let calls: u32 = operator.traffic.iter().map(|traffic| traffic.calls).sum();
         format!(
@@ -108,13 +111,13 @@ fn no_wording_does_much_more_work_than_the_best() {
     let facts = facts(&mut chance);
     let mut cliffs = Vec::new();
     for partitions in [1, 2] {
-        let mut cluster =
-            Cluster::with(partitions, None, Sizes::default().with(Size::BatchRows, BATCH_ROWS));
+        let mut cluster = Layout::partitions(partitions)
+            .sizes(Sizes::default().with(Size::BatchRows, BATCH_ROWS))
+            .start();
         cluster.replace(&facts);
 
-        for wordings in
-            WORDINGS.iter().chain(WORDINGS).map(|wordings| filled(wordings, &mut chance))
-        {
+        for wordings in WORDINGS.repeat(amount(1, 2)) {
+            let wordings = filled(wordings, &mut chance);
             let answers = Vec::from_iter(wordings.iter().map(|query| {
                 let (shape, rows) =
                     cluster.query(query, None).unwrap_or_else(|error| panic!("{query}: {error}"));
@@ -139,7 +142,8 @@ fn no_wording_does_much_more_work_than_the_best() {
 
 #[test]
 fn views_do_not_send_the_product_of_one_subject() {
-    let mut cluster = Cluster::with(2, None, Sizes::default().with(Size::BatchRows, BATCH_ROWS));
+    let mut cluster =
+        Layout::partitions(2).sizes(Sizes::default().with(Size::BatchRows, BATCH_ROWS)).start();
     cluster.replace(&facts(&mut StdRng::seed_from_u64(seed())));
 
     for subject in [":n7", "?a :is :hub ;"] {

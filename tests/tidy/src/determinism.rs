@@ -60,9 +60,9 @@ fn every_select_is_biased() {
             .skip(1)
             .any(|select| !select.split_once('{').is_some_and(is_biased))
     };
-    let files = product()
-        .into_iter()
-        .filter(|(name, _)| !name.starts_with("node/roles/gateway") && !name.starts_with("node/program/cli"));
+    let files = product().into_iter().filter(|(name, _)| {
+        !name.starts_with("node/roles/gateway") && !name.starts_with("node/program/cli")
+    });
     let before_tests = |text: &str| text.split("mod tests {").next().unwrap_or_default().to_owned();
     assert_none(
         "select! is biased",

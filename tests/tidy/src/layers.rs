@@ -9,7 +9,13 @@ pub const FLOORS: [&[&str]; 13] = [
     &["wire/env", "node/storage/segments", "node/query/geo", "node/base/iri"],
     &["wire"],
     &["certs", "node/storage/disk", "node/base/rdf", "node/query/text"],
-    &["client/core", "node/query/functions", "node/cluster/quarantine", "node/cluster/remote", "node/base/web"],
+    &[
+        "client/core",
+        "node/query/functions",
+        "node/cluster/quarantine",
+        "node/cluster/remote",
+        "node/base/web",
+    ],
     &["client", "node/query/sparql"],
     &["node/cluster/control", "node/query/engine", "node/program/load", "node/storage/store"],
     &["node/cluster/fanout", "node/storage/migrate", "node/query/shacl"],
@@ -122,7 +128,9 @@ fn roots_of_paths(text: &str) -> Vec<&str> {
 
 #[test]
 fn the_gateway_reaches_the_cluster_through_the_sdk() {
-    assert!(!dependencies("node/roles/gateway").iter().any(|name| name == "remote" || name == "fanout"));
+    assert!(
+        !dependencies("node/roles/gateway").iter().any(|name| name == "remote" || name == "fanout")
+    );
     assert_none(
         "the gateway is a client of the SDK",
         violations(&sources("node/roles/gateway"), &["beam_wire::quic"], &[]),
@@ -158,7 +166,13 @@ fn the_program_needs_no_simulator() {
 #[test]
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
-    let excused = ["node/base/rdf", "node/query/engine", "node/query/functions", "node/query/shacl", "node/query/sparql"];
+    let excused = [
+        "node/base/rdf",
+        "node/query/engine",
+        "node/query/functions",
+        "node/query/shacl",
+        "node/query/sparql",
+    ];
     assert_none(
         "only rdf and the engine use the oxigraph crates",
         violations(&product(), &words, &excused),

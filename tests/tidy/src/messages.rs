@@ -11,7 +11,10 @@ const PREVIOUS_RELEASE: &str = "wire/model/src/previous_release.rs";
 /// The files that may search a sentence, and why no type can be had.
 const EXCEPTIONS: [(&str, &str); 5] = [
     (PREVIOUS_RELEASE, "nodes of 0.3.0 send only sentences"),
-    ("node/roles/backup/src/bucket/store/failure.rs", "object_store has a store's answer only as text"),
+    (
+        "node/roles/backup/src/bucket/store/failure.rs",
+        "object_store has a store's answer only as text",
+    ),
     ("node/program/cli/src/output/closed_pipe.rs", "`println!` reports its error only by a panic"),
     ("node/base/rdf/src/read/library_errors.rs", "errors of oxttl, oxiri and zstd have no kinds"),
     ("node/storage/store/src/identity.rs", "it parses a stored file, whose format has a sentence"),
@@ -150,7 +153,8 @@ fn phrases() -> String {
 
 fn product() -> Vec<(String, String)> {
     let rust = ["certs", "client", "node", "wire"].into_iter().flat_map(sources);
-    let all = rust.chain(files("client/python/src", "py")).chain(files("node/roles/gateway/src", "js"));
+    let all =
+        rust.chain(files("client/python/src", "py")).chain(files("node/roles/gateway/src", "js"));
     let is_test = |name: &str| {
         ["/tests/", "/tests.rs", "/testing/", "/testing.rs"].iter().any(|part| name.contains(part))
     };

@@ -1,17 +1,14 @@
 //! A cluster whose certificates come from `openssl`.
 
-use super::{home_with, node};
-use beam_testbed::output::{fails, succeeds, text};
-use beam_testbed::{Home, skip};
+use super::home_with;
+use crate::processes::{Home, fails, succeeds, text};
+use beam_testbed::skip;
 use beam_wire::Role;
-use serde_json::Value;
 use std::process::Command;
 
 /// A root with P-384 and an intermediate with RSA, both for 90 days as those of cert-manager, and
 /// functions that use them.
 const AUTHORITY: &str = r#"
-set -e
-beam() { "$0" "$@"; }
 at() { date -u -d "$1 days" +%Y%m%d%H%M%SZ; }
 sign() { # NAME FIRST_DAY LAST_DAY < REQUEST
     cat >request.csr
@@ -34,11 +31,11 @@ fi
 "#;
 
 fn run(home: &Home, script: &str) {
-    succeeds(&home.script(&format!("{AUTHORITY}{script}")).output().unwrap());
+    succeeds(&home.shell(&format!("{AUTHORITY}{script}")).output().unwrap());
 }
 
 fn status(home: &Home) -> String {
-    text(&home.run(&["status"]))
+    text(&home.run("status"))
 }
 
 #[test]
@@ -84,8 +81,8 @@ fn certificates_of_another_authority_work_with_each_kind_of_key() {
         "#,
     );
 
-    let mut server = node(&home, "one", &["--certs", "certs"]);
-    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 1 }"]).unwrap();
+    let mut server = home.node("one", "--certs certs");
+    home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 1 }"]);
     let ask = |options: &[&str]| home.run(&[&["query", "ASK { <urn:a> ?p ?o }"], options].concat());
     for client in ["sec1", "p384", "ed25519", "rsa"] {
         assert!(succeeds(&ask(&["--client", client])).contains("true"), "{client}");
@@ -108,8 +105,7 @@ fn certificates_of_another_authority_work_with_each_kind_of_key() {
     let healthy = status(&home);
     assert!(healthy.contains("HEALTHY"), "{healthy}");
 
-    let shown: Value =
-        serde_json::from_str(&succeeds(&home.run(&["cert", "show", "--output", "json"]))).unwrap();
+    let shown = home.json("cert show");
     let rows =
         shown["certificates"].as_array().unwrap().iter().filter(|row| row["file"] == "one/tls.crt");
     let rows: Vec<String> =
@@ -120,8 +116,8 @@ fn certificates_of_another_authority_work_with_each_kind_of_key() {
 
     server.stop().unwrap();
     run(&home, "request one | sign one -35 5");
-    let _server = node(&home, "one", &["--certs", "certs"]);
-    home.run_until_success(&["query", "ASK {}"]).unwrap();
+    let _server = home.node("one", "--certs certs");
+    home.run_until_success(&["query", "ASK {}"]);
     let degraded = status(&home);
     assert!(degraded.contains("the certificate of one expires in 4 days"), "{degraded}");
 }

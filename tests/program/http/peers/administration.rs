@@ -1,7 +1,7 @@
 //! Creating and watching databases as the programs for Fuseki and GraphDB do.
 
 use super::{FORM, query};
-use crate::http::cluster::{Expect, Home};
+use crate::processes::{Expect, Home, succeeds};
 use reqwest::Method;
 use serde_json::json;
 
@@ -50,14 +50,14 @@ fn a_plain_assembler_creates_a_dataset_and_any_other_is_refused() {
     }
     beam.get("/db/$/stats/wines").expect(404);
     beam.post("/db/$/datasets", "multipart/form-data; boundary=b", form(ASSEMBLER)).expect(200);
-    let settings = home.run("config list --database wines").unwrap();
+    let settings = succeeds(&home.run("config list --database wines"));
     assert!(
         settings.contains("union-default-graph = true")
             && settings.contains("language-tags = usual"),
         "{settings}"
     );
     beam.post("/db/$/datasets", FORM, "dbName=plain&language-tags=lower").expect(200);
-    assert!(!home.run("config list --database plain").unwrap().contains("language-tags"));
+    assert!(!succeeds(&home.run("config list --database plain")).contains("language-tags"));
 
     query(&beam, "/db/wines/query", "ASK {}").expect(200);
     query(&beam, "/db/wines/query", "oops").expect(400);
@@ -83,7 +83,7 @@ fn a_plain_assembler_creates_a_dataset_and_any_other_is_refused() {
 fn a_client_of_graphdb_signs_in_and_manages_repositories() {
     let home = Home::small();
     let admin = home.token("boss --role admin --all-databases");
-    let beam = home.serve_for(&admin, "");
+    let beam = home.serve("--tokens tokens.json");
     let log_in = |password: &str| {
         beam.post(
             "/rest/login",
@@ -119,7 +119,7 @@ fn a_client_of_graphdb_signs_in_and_manages_repositories() {
         send(Method::GET, "/repositories/wines/health").expect(200).json()["status"],
         "green"
     );
-    assert_eq!(home.run("config get inference --database wines").unwrap(), "rdfs-plus");
+    assert_eq!(succeeds(&home.run("config get inference --database wines")), "rdfs-plus\n");
     assert_eq!(
         send(Method::GET, "/rest/repositories").expect(200).json()[1]["title"],
         r#"Ann's \ "wines""#
@@ -146,7 +146,7 @@ fn a_client_of_graphdb_signs_in_and_manages_repositories() {
 fn a_reader_gets_prefixes_that_nobody_else_sees() {
     let home = Home::small();
     let [reader, other] = ["ann", "bob"].map(|name| home.token(&format!("{name} --role reader")));
-    let beam = home.serve_for(&reader, "");
+    let beam = home.serve("--tokens tokens.json");
     let path = "/repositories/default/namespaces/own";
     assert_eq!(
         beam.request(Method::PUT, path)
@@ -158,5 +158,5 @@ fn a_reader_gets_prefixes_that_nobody_else_sees() {
     );
     assert_eq!(beam.get(path).bearer_auth(&reader).expect(200).text(), "urn:own:");
     beam.get(path).bearer_auth(&other).expect(404);
-    assert!(!home.run("config list").unwrap().contains("urn:own:"));
+    assert!(!succeeds(&home.run("config list")).contains("urn:own:"));
 }

@@ -4,7 +4,7 @@
 use super::java::start_fuseki;
 use super::requests::Requests;
 use super::{FORM, encoded, lines};
-use crate::http::cluster::{Expect, Home, Reply, Server};
+use crate::processes::{Expect, Home, Reply, Server};
 use reqwest::Method;
 
 const QUERY: &str = "application/sparql-query";
@@ -205,7 +205,7 @@ fn listed_requests_get_the_answers_of_fuseki() {
 fn generated_requests_get_the_answers_of_fuseki() {
     let home = Home::small();
     std::fs::create_dir(home.path("fuseki")).unwrap();
-    std::fs::write(home.path("fuseki/config.ttl"), IN_MEMORY).unwrap();
+    home.write("fuseki/config.ttl", IN_MEMORY);
     let both = Both::start(&home);
     let mut requests = Requests::new(1);
     for _ in 0..300 {

@@ -1,6 +1,7 @@
 //! The programs of Jena 6 and RDF4J 5, which `tests/clients/install.sh` fetches.
 
-use crate::http::cluster::{Expect, Home, Server, source};
+use crate::inputs::{read_source, source};
+use crate::processes::{Expect, Home, Server};
 use beam_server::local::ports::free_address;
 use beam_testbed::Process;
 use std::collections::BTreeMap;
@@ -91,7 +92,7 @@ fn rdf4j_passes_its_suite_for_repositories() {
         &beam.url,
     ]));
 
-    let manual = std::fs::read_to_string(source("docs/reference/conformance.md")).unwrap();
+    let manual = read_source("docs/reference/conformance.md");
     let outcomes = report
         .lines()
         .filter_map(|line| Some((line.split_once('\t')?.0, line.split('\t').nth(1)?, line)));

@@ -1,7 +1,7 @@
 //! Queries, updates and formats, without the peers themselves.
 
 use super::{FORM, encoded, facts, query, update};
-use crate::http::cluster::{Expect, Home};
+use crate::processes::{Expect, Home, succeeds};
 use reqwest::Method;
 
 const OWN: &str = "/sparql";
@@ -75,10 +75,10 @@ fn the_case_of_a_tag_matches_at_a_peer_and_is_a_notice_elsewhere() {
     assert_eq!(tags(FUSEKI), "?l?tagcolour@en-gben-gbx@zh-hant-x-abzh-hant-x-ab");
     let others =
         "DELETE { ?s ?p ?l } WHERE { ?s ?p ?l FILTER(LANG(?l) != 'en-GB' && STR(?l) = 'colour') }";
-    home.command("update").arg(others).output().unwrap();
+    succeeds(&home.run(&["update", others]));
     all_match(OWN);
 
-    home.run("config set language-tags usual").unwrap();
+    succeeds(&home.run("config set language-tags usual"));
     for path in [OWN, FUSEKI, RDF4J] {
         assert_eq!(tags(path), "?l?tagcolour@en-GBen-GBx@zh-Hant-x-abzh-Hant-x-ab");
         all_match(path);
@@ -331,9 +331,9 @@ fn a_whole_graph_has_no_inferred_facts_and_the_default_ruleset_no_blank_classes(
         ("rdfs-plus", "Cat Pet ann bed owns tom"),
         ("owl", "Cat Felis Pet ann bed owns tom"),
     ] {
-        home.run(&format!("config set inference {level}")).unwrap();
+        succeeds(&home.run(&format!("config set inference {level}")));
         assert_eq!(
-            (home.run("config get inference").unwrap().as_str(), objects().as_str()),
+            (succeeds(&home.run("config get inference")).trim_end(), objects().as_str()),
             (level, expected)
         );
     }

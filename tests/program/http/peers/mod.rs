@@ -7,7 +7,7 @@ mod meaning;
 mod moving;
 mod requests;
 
-use crate::http::cluster::{Expect, Reply, Server};
+use crate::processes::{Expect, Reply, Server};
 use reqwest::blocking::RequestBuilder;
 
 const FORM: &str = "application/x-www-form-urlencoded";

@@ -3,8 +3,8 @@
 use super::java::start_fuseki;
 use super::requests::Requests;
 use super::update;
-use crate::http::cluster::{Expect, Home, Server, becomes, source};
-use beam_testbed::Process;
+use crate::inputs::read_source;
+use crate::processes::{Expect, Home, Server, becomes, succeeds};
 use reqwest::Method;
 use std::fs;
 
@@ -60,7 +60,7 @@ fn back_up(home: &Home, fuseki: &Server, name: &str) -> String {
 #[ignore = ".ci/long clients"]
 fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     let home = Home::small();
-    let guide = fs::read_to_string(source("docs/start/migrating.md")).unwrap();
+    let guide = read_source("docs/start/migrating.md");
     assert!(
         guide.contains(&format!("beam load {OF_BACKUP}"))
             && guide.contains("beam patch --literals tdb2 --name fuseki")
@@ -69,18 +69,17 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     let configuration = format!("{}{SERVICE}", logged.split_once("```").unwrap().0);
     let directory = home.path("fuseki").display().to_string();
     fs::create_dir_all(home.path("fuseki/patches")).unwrap();
-    fs::write(
-        home.path("fuseki/config.ttl"),
+    home.write(
+        "fuseki/config.ttl",
         configuration.replace("/var/lib/fuseki", &directory).replace("HOME", &directory),
-    )
-    .unwrap();
+    );
     let (beam, fuseki, requests) =
         (home.dev(), start_fuseki(&home.path("fuseki")), &mut Requests::new(1));
 
     // Steps B and C.
     replace_values(&fuseki, "/ds/update", requests, 50);
-    home.run(&format!("load {OF_BACKUP} {}", back_up(&home, &fuseki, "first.nq.gz"))).unwrap();
-    let follower = Process::spawn(&mut home.command(&format!("{PATCH} --follow"))).unwrap();
+    succeeds(&home.run(&format!("load {OF_BACKUP} {}", back_up(&home, &fuseki, "first.nq.gz"))));
+    let follower = home.spawn(&format!("{PATCH} --follow"));
     replace_values(&fuseki, "/ds/update", requests, 400);
     update(
         &fuseki,
@@ -93,12 +92,9 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     // Step D.
     let last = back_up(&home, &fuseki, "last.nq.gz");
     drop(follower);
-    home.run(PATCH).unwrap();
+    succeeds(&home.run(PATCH));
     let compare = |backup: &str| {
-        let output = home
-            .command(&format!("load --compare {OF_BACKUP} --output json {backup}"))
-            .output()
-            .unwrap();
+        let output = home.run(&format!("load --compare {OF_BACKUP} --output json {backup}"));
         let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert!(output.status.success() && report["facts"] == 44, "{report:#}");
         assert!(!String::from_utf8_lossy(&output.stderr).contains("warning"), "the labels differ");
@@ -109,8 +105,8 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     // Step E.
     for _ in 0..3 {
         replace_values(&beam, "/db/default/update", requests, 60);
-        let patch = home.run(&format!("changes --after {place}")).unwrap();
-        fuseki.post("/ds/patch", "application/rdf-patch", patch.clone() + "\n").expect(200);
+        let patch = succeeds(&home.run(&format!("changes --after {place}")));
+        fuseki.post("/ds/patch", "application/rdf-patch", patch.clone()).expect(200);
         patch
             .lines()
             .filter_map(|line| line.strip_prefix("# place "))
