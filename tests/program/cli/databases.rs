@@ -1,4 +1,5 @@
-//! Several databases in one cluster, through the commands and through the SDK.
+//! Copies of databases in a cluster with two partitions, through the commands and through the SDK.
+//! The script `commands/databases` has the mistakes.
 
 use crate::processes::{Home, fails, says, succeeds};
 use beam_client::{
@@ -30,7 +31,6 @@ fn commands_and_programs_keep_databases_apart_and_copy_them() {
     let home = Home::of(nodes.with(|it| it.query.memory_mib = Some(QUERY_MEMORY_MIB)));
     let _cluster = home.dev();
 
-    mistakes_create_nothing(&home);
     let shop = fill_shop(&home);
     a_copy_has_everything_and_can_be_undone(&home, &shop);
     a_drop_is_undone_from_the_history_or_a_backup(&home, &shop);
@@ -76,29 +76,11 @@ fn content(home: &Home, database: &str) -> Vec<String> {
     lines
 }
 
-fn mistakes_create_nothing(home: &Home) {
-    home.write("data.trig", DATA);
-    for line in
-        ["query ASK{}", "load data.trig", "history", "config list", "shell", "database drop"]
-    {
-        let option = if line == "database drop" { "" } else { " --database" };
-        fails(&home.run(&format!("{line}{option} shop")), 1, &["there is no database `shop`"]);
-    }
-    fails(&home.run("database copy shop staging"), 1, &["there is no database `shop`"]);
-    fails(&home.run("database create a/b"), 2, &["invalid database name"]);
-    fails(&home.run("database create shop --client writer"), 5, &["admin"]);
-    fails(&home.run("database create default"), 1, &["exists"]);
-    fails(&home.run("database drop default --yes"), 1, &["cannot be dropped"]);
-    fails(&home.run("database copy default default --replace"), 1, &["both source and target"]);
-    fails(&home.run("status --database shop"), 2, &["--database"]);
-    assert_eq!(names(home), ["default"]);
-}
-
 /// Returns its content.
 fn fill_shop(home: &Home) -> Vec<String> {
     succeeds(&home.run("database create shop"));
-    let loaded = home.json("load data.trig --database shop");
-    assert!(loaded["revert"].as_str().unwrap().ends_with(" --database shop"), "{loaded}");
+    home.write("data.trig", DATA);
+    succeeds(&home.run("load data.trig --database shop"));
     home.write("shapes.ttl", SHAPES);
     for line in [
         &format!("load shapes.ttl --graph {SHAPES_GRAPH}"),
@@ -112,11 +94,6 @@ fn fill_shop(home: &Home) -> Vec<String> {
     }
 
     assert_eq!(content(home, "default"), [""; 0]);
-    fails(
-        &home.run("query ASK{} --database shop --client reader"),
-        1,
-        &["there is no database `shop`"],
-    );
     let shop = content(home, "shop");
     assert_eq!(shop.len(), 7 + 4 + 6, "{shop:#?}");
     shop
@@ -143,8 +120,6 @@ fn a_copy_has_everything_and_can_be_undone(home: &Home, shop: &[String]) {
     succeeds(&home.run(&["update", BREAKS_SHAPES]));
     succeeds(&home.run("config set prefix.old urn:old:"));
     let default = content(home, "default");
-    fails(&home.run("database copy default staging"), 1, &["exists already", "--replace"]);
-    fails(&home.run("database copy default staging --replace"), 2, &["--yes"]);
     succeeds(&home.run("database copy default staging --replace --plan"));
     for (source, target, after, before) in
         [("default", "staging", &*default, shop), ("shop", "default", shop, &default)]
@@ -168,7 +143,6 @@ fn a_copy_has_everything_and_can_be_undone(home: &Home, shop: &[String]) {
 
 fn a_drop_is_undone_from_the_history_or_a_backup(home: &Home, shop: &[String]) {
     succeeds(&home.run("backup saved"));
-    fails(&home.run("database drop shop"), 2, &["--yes"]);
     let dropped = home.json("database drop shop --yes");
     assert_eq!(names(home), ["default", "staging"]);
 

@@ -1,6 +1,6 @@
 //! The demo.
 
-use crate::processes::{Home, await_exit, await_log, fails, succeeds};
+use crate::processes::{Home, await_exit, await_log, succeeds};
 use beam_testbed::Process;
 use rustix::process::Signal;
 use std::path::PathBuf;
@@ -63,9 +63,8 @@ fn the_demo_shows_its_answer_and_leaves_only_the_data_of_the_file() {
 }
 
 #[test]
-fn a_demo_that_ends_early_leaves_no_files() {
+fn an_interrupted_demo_leaves_no_files() {
     let home = home();
-    fails(&home.run("demo --json nowhere.ttl"), 1, &["nowhere.ttl", "No such file"]);
     let mut demo = start(&home, "");
     await_log(&mut demo, "nodes start");
     demo.signal(Signal::INT).unwrap();

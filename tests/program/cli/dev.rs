@@ -1,9 +1,8 @@
-//! Commands on the clusters of `beam dev`, and on their topologies.
+//! The clusters of `beam dev`: their restarts, their logs, their ports and their output.
 
 use crate::inputs::numbers;
 use crate::processes::{Home, Server, fails, says, succeeds, text};
-use beam_testbed::{Process, TopologyBuilder, eventually, to_toml};
-use beam_wire::topology::Topology;
+use beam_testbed::{Process, TopologyBuilder, eventually};
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 
@@ -21,67 +20,6 @@ fn start(home: &Home) -> Server {
 
 fn count(home: &Home) -> String {
     home.rows("SELECT (COUNT(*) AS ?n) WHERE { ?s <urn:p> ?o }")
-}
-
-#[test]
-fn invalid_input_is_refused_and_changes_nothing() {
-    let home = Home::small();
-    let _cluster = home.dev();
-    home.write("facts.ttl", numbers(500));
-    succeeds(&home.run("load facts.ttl"));
-    assert_eq!(count(&home), "500");
-
-    // An invalid line: the error has file and line, and the number of facts that were loaded
-    // before. Nothing of its batch is.
-    let broken: String = (0..25)
-        .map(|i| {
-            if i == 17 {
-                "<urn:x> <urn:p> oops .\n".to_owned()
-            } else {
-                format!("<urn:y{i}> <urn:p> \"{i}\" .\n")
-            }
-        })
-        .collect();
-    home.write("broken.nt", &broken);
-    let output = home.run("load broken.nt --batch 10");
-    fails(&output, 1, &["broken.nt:18:", "10 facts before it were loaded, none of its own batch"]);
-    assert_eq!(count(&home), "510");
-
-    fails(&home.run("load nowhere.nt"), 1, &["nowhere.nt", "No such file"]);
-    home.write("facts.txt", "");
-    fails(&home.run("load facts.txt"), 1, &["facts.txt", "--format"]);
-    fails(
-        &home.run(&["query", "SELECT nonsense"]),
-        1,
-        &["line 1, column 8: ", "write ?nonsense", "\n    |        ^^^^^^^^\n"],
-    );
-    fails(
-        &home.run(&["update", "INSERT nonsense"]),
-        1,
-        &["line 1, column 8: ", "INSERT DATA { … }"],
-    );
-    fails(&home.run(&["query", "CLEAR ALL"]), 1, &["beam update"]);
-    fails(&home.run(&["update", "ASK {}"]), 1, &["beam query"]);
-    fails(&home.run(&["query", "ASK {}", "--at", "999999999"]), 1, &["999999999"]);
-    fails(&home.run("query"), 2, &["<SPARQL>"]);
-
-    // Roles.
-    let update = ["update", "INSERT DATA { <urn:a> <urn:p> 1 }", "--client", "reader"];
-    fails(&home.run(&update), 5, &["reader"]);
-    fails(&home.run("log append x --client writer"), 5, &["writer"]);
-    assert_eq!(count(&home), "510", "refused commands change nothing");
-
-    // Certificates: one of another authority, and none at all.
-    succeeds(&home.run("cert ca --dir other --cluster beam"));
-    succeeds(&home.run("cert client --dir other --role admin admin"));
-    let stranger = home.run(&["query", "ASK {}", "--certs", "other", "--timeout", "5"]);
-    assert!(!stranger.status.success());
-    assert!(text(&stranger).contains("certificate"), "{}", text(&stranger));
-    fails(
-        &home.run(&["query", "ASK {}", "--client", "nobody"]),
-        1,
-        &["nobody", "beam cert client"],
-    );
 }
 
 #[test]
@@ -186,41 +124,6 @@ fn the_log_is_not_truncated_beyond_what_the_last_view_needs_to_restart() {
 }
 
 #[test]
-fn a_topology_with_a_mistake_is_refused_with_line_and_suggestion() {
-    let home = standard();
-    let wrong = home.read("topology.toml").replace("preferred = ", "prefered = ");
-    home.write("topology.toml", &wrong);
-    let line = 1 + wrong.lines().position(|l| l.contains("prefered")).unwrap();
-    let place = format!("topology.toml:{line}:1");
-    let output = home.run("topology check topology.toml");
-    fails(&output, 1, &[&place, "prefered", "preferred"]);
-    let output = home.run("dev");
-    fails(&output, 1, &[&place, "preferred"]);
-    assert!(!home.path("beam-data").exists(), "nothing was made");
-}
-
-#[test]
-fn every_command_reads_the_topology_of_the_variable() {
-    let home = standard();
-    let other = Topology {
-        cluster: "other".parse().unwrap(),
-        zone: "other.test".to_owned(),
-        ..home.topology()
-    };
-    home.write("other.toml", to_toml(&other).unwrap());
-    let run = |arguments: &[&str]| {
-        text(&home.command(arguments).env("BEAM_TOPOLOGY", "other.toml").output().unwrap())
-    };
-    assert!(
-        run(&["topology", "check"]).contains("other.toml: cluster other, 3 datacenters, 18 nodes")
-    );
-    assert!(run(&["topology", "zone"]).contains("$ORIGIN other.test."));
-    assert!(run(&["cert", "ca"]).contains("cluster other"));
-    assert!(run(&["topology", "check", "--topology", "topology.toml"]).contains("cluster beam"));
-    assert!(run(&["topology", "check", "topology.toml"]).contains("cluster beam"));
-}
-
-#[test]
 fn output_that_nobody_reads_is_no_panic() {
     let home = standard();
     let (reader, writer) = std::io::pipe().unwrap();
@@ -251,41 +154,6 @@ fn a_port_in_use_is_named_once_with_a_remedy() {
     let output = home.run("dev");
     fails(&output, 1, &[server, "Does `beam dev` run already?"]);
     assert_eq!(text(&output).matches("Address already in use").count(), 1, "{}", text(&output));
-}
-
-/// A command for admins must say which certificate it needs. It would otherwise look as if no node
-/// answered.
-#[test]
-fn commands_for_admins_say_which_certificate_they_need() {
-    let home = standard();
-    let run =
-        |arguments: &[&str]| home.command(arguments).env("BEAM_CERTS", "certs").output().unwrap();
-    succeeds(&run(&["cert", "ca"]));
-    succeeds(&run(&["cert", "client", "--role", "writer", "alice"]));
-    for command in [&["log", "info"][..], &["views", "list"], &["log", "lead", "log-va"]] {
-        let output = run(&[command, &["--client", "alice"]].concat());
-        fails(
-            &output,
-            5,
-            &[
-                "needs an admin's certificate",
-                "alice has the role writer",
-                "beam cert client --role admin",
-            ],
-        );
-    }
-
-    succeeds(&run(&["cert", "client", "--role", "admin", "--database", "shop", "bob"]));
-    fails(
-        &run(&["log", "info", "--client", "bob"]),
-        5,
-        &["its certificate is only for database `shop`"],
-    );
-    let shown = text(&run(&["cert", "show"]));
-    assert!(
-        shown.lines().any(|row| row.contains("bob.pem") && row.trim_end().ends_with(" shop")),
-        "{shown}"
-    );
 }
 
 /// Repartitioning a running cluster. Plans and refused commands change nothing.
@@ -320,24 +188,4 @@ fn views_are_repartitioned_by_one_command() {
         "the key of the first release"
     );
     says(&home.run("views repartition 3 --yes"), &["nothing to do"]);
-}
-
-#[test]
-fn completions_and_man_pages_cover_every_command() {
-    let home = Home::empty();
-    for shell in ["bash", "zsh", "fish"] {
-        let script = succeeds(&home.run(&["completions", shell]));
-        assert!(
-            script.contains("verify-backup") && script.contains("default-graph"),
-            "{shell}: {script}"
-        );
-    }
-    succeeds(&home.run("man pages"));
-    let page = |name: &str| home.read(&format!("pages/{name}"));
-    assert!(
-        page("beam.1").contains("export")
-            && page("beam-log-members.1").contains("beam log members")
-    );
-    assert!(page("beam-export.1").contains("all.nq.zst"), "{}", page("beam-export.1"));
-    assert!(succeeds(&home.run("man")).starts_with(".ie"));
 }

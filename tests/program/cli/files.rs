@@ -1,5 +1,5 @@
-//! Loads and exports that meet signals and stopped nodes. The scripts `load` and `export` have the
-//! other cases.
+//! Loads and exports that meet signals, races and stopped nodes. The scripts `load*` and `export`
+//! have the other cases.
 
 use crate::processes::{Home, await_exit, fails, says, succeeds};
 use beam_testbed::{TopologyBuilder, eventually};
@@ -59,4 +59,24 @@ fn stopped_replicas_of_two_partitions_export_each_fact_once() {
 
     let options = views.map(|(name, _)| format!("--data beam-data/nodes/view-{name}")).join(" ");
     assert_eq!(succeeds(&home.run(&format!("export --format ttl {options}"))), turtle);
+}
+
+/// Later batches are in flight when one is refused, so the number differs between runs.
+#[test]
+fn a_load_that_is_refused_for_a_special_graph_counts_all_that_it_has_committed() {
+    let home = Home::small();
+    let _cluster = home.dev();
+    let plain = |numbers: std::ops::Range<u32>| {
+        String::from_iter(numbers.map(|n| format!("<urn:s> <urn:p> <urn:o{n}> .\n")))
+    };
+    let special = "<urn:s> <urn:p> <urn:o> <http://www.openrdf.org/schema/sesame#nil> .\n";
+    home.write("dump.nq", plain(0..50) + special + &plain(50..100));
+    let load = home.run("load --batch 10 dump.nq");
+
+    let facts = succeeds(&home.run(&["query", "--format", "csv", "SELECT ?o { ?s ?p ?o }"]))
+        .lines()
+        .count()
+        - 1;
+    let committed = format!("dump.nq: a batch was refused; the load has committed {facts} facts");
+    fails(&load, 1, &[&committed, "sesame#nil", "another graph, or none"]);
 }

@@ -1,5 +1,5 @@
-//! `beam query`, `update` and `load` with `--url`, from a folder without a topology or a
-//! certificate.
+//! `beam query`, `update` and `load` with `--url`, over TLS and to mock servers. The script
+//! `url` has the other cases.
 
 use crate::processes::{Home, fails, succeeds, text};
 use serde_json::Value;
@@ -37,11 +37,10 @@ impl Colleague {
 }
 
 #[test]
-fn a_url_and_a_token_are_enough() {
+fn commands_work_through_a_gateway_with_tls() {
     let server = Home::empty();
     server.certify_https();
     let token = server.token("ann --role writer");
-    let reader = server.token("bob");
     let small = server.token("small --role writer --body-mib 0.01");
     let beam = server.serve("--tls-cert https.pem --tls-key https.key --tokens tokens.json");
     let ann = Colleague { home: Home::empty(), server, url: format!("{}/sparql", beam.url), token };
@@ -51,15 +50,9 @@ fn a_url_and_a_token_are_enough() {
     let loaded: Value =
         serde_json::from_str(&succeeds(&ann.run(&["load", "zoo.trig", "--json"]))).unwrap();
     assert_eq!(loaded["files"], serde_json::json!([{ "name": "zoo.trig", "facts": 8 }]));
-    let history = succeeds(&ann.server.run("history"));
-    assert!(
-        history.contains("zoo.trig") && history.contains(loaded["load"].as_str().unwrap()),
-        "{history}"
-    );
     results_and_errors_are_those_of_quic(&ann);
-    updates_say_what_they_have_changed(&ann);
     a_load_changes_all_or_nothing(&ann, &small);
-    wrong_credentials_are_named(&ann, &reader);
+    the_certificate_must_be_trusted(&ann);
 }
 
 fn results_and_errors_are_those_of_quic(ann: &Colleague) {
@@ -92,15 +85,6 @@ fn results_and_errors_are_those_of_quic(ann: &Colleague) {
     );
 }
 
-fn updates_say_what_they_have_changed(ann: &Colleague) {
-    let insert = "INSERT DATA { GRAPH zoo:mice { zoo:nibbles zoo:flees zoo:tom } }";
-    assert!(succeeds(&ann.run(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n"));
-    let again: Value =
-        serde_json::from_str(&succeeds(&ann.run(&["update", insert, "--json"]))).unwrap();
-    assert_eq!((&again["inserted"], &again["epoch"]), (&0.into(), &1.into()), "{again}");
-    assert_eq!(ann.count("zoo:mice"), "2");
-}
-
 fn a_load_changes_all_or_nothing(ann: &Colleague, small: &str) {
     // The facts take several chunks, so the request is on its way when the mistake is found.
     let facts: String =
@@ -114,54 +98,30 @@ fn a_load_changes_all_or_nothing(ann: &Colleague, small: &str) {
         1,
         &["--body-mib", "Nothing was changed"],
     );
-    assert_eq!(ann.count("zoo:mice"), "2");
+    assert_eq!(ann.count("zoo:mice"), "1");
     assert!(text(&ann.run(&skipping)).contains("skipped 1 invalid part"));
-    assert_eq!(ann.count("zoo:mice"), "602");
-
-    let utf16 = "\u{FEFF}<a> <p> \"é\" .\r\n".encode_utf16().flat_map(u16::to_le_bytes);
-    ann.home.write("one.ttl", Vec::from_iter(utf16));
-    fails(&ann.run(&["load", "zoo.trig", "--replace"]), 1, &["only one graph can be replaced"]);
-    succeeds(&ann.run(&["load", "one.ttl", "--graph", "zoo:mice", "--base", "zoo:", "--replace"]));
-    assert_eq!(
-        succeeds(&ann.run(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])),
-        "?s     ?o\nzoo:a  é\n"
-    );
-    ann.home.write("empty.nt", "");
-    let emptying = ["load", "empty.nt", "--graph", "zoo:mice", "--replace", "--allow-empty"];
-    fails(&ann.run(&emptying[..5]), 1, &["no valid fact", "--allow-empty"]);
-    succeeds(&ann.run(&emptying));
-    assert_eq!(ann.count("zoo:mice"), "0");
+    assert_eq!(ann.count("zoo:mice"), "601");
 }
 
-fn wrong_credentials_are_named(ann: &Colleague, reader: &str) {
-    ann.home.write("bob.token", format!("\u{FEFF}{reader}\r\n"));
-    succeeds(&ann.run(&["query", "ASK {}", "--token-file", "bob.token"]));
-    fails(&ann.run(&["update", "CLEAR ALL", "--token-file", "bob.token"]), 5, &["role writer"]);
-    fails(&ann.run(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
-    // The refusal of the prefixes is no syntax error.
-    let prefixed = ["query", "ASK { zoo:a ?p ?o }"];
-    fails(&ann.run(&[&prefixed[..], &["--token", "beam_0"]].concat()), 5, &["unknown or revoked"]);
-    let elsewhere = ann.run(&[&prefixed[..], &["--database", "typo"]].concat());
-    assert!(text(&elsewhere).contains("typo"), "{}", text(&elsewhere));
-
+fn the_certificate_must_be_trusted(ann: &Colleague) {
     let query = ["query", "ASK {}", "--url", &ann.url];
     fails(&ann.home.run(&query), 1, &["is not trusted", "--tls-ca"]);
     fails(&ann.home.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()), 5, &["BEAM_TOKEN"]);
+}
 
-    for arguments in [&["query", "--help"][..], &["query", "ASK {}", "--token-file", &ann.token]] {
-        assert!(!text(&ann.run(arguments)).contains(&ann.token), "{arguments:?}");
+/// Each command fails before it looks a name up.
+#[test]
+fn no_token_leaves_the_machine_in_clear() {
+    let home = Home::empty();
+    for arguments in [
+        &["query", "ASK {}", "--url", "http://beam.invalid", "--token", "secret"][..],
+        &["patch", "http://beam.invalid/changes", "--source-token", "secret"],
+        &["patch", "http://ann:secret@beam.invalid/changes"],
+    ] {
+        let refused = home.run(arguments);
+        fails(&refused, 2, &["http://beam.invalid without encryption", "--allow-unencrypted"]);
+        assert!(!text(&refused).contains("secret"));
     }
-    fails(
-        &ann.run(&["query", "ASK {}", "--stats"]),
-        2,
-        &["--stats does not work through a gateway", "BEAM_URL"],
-    );
-    fails(&ann.run(&["load", "zoo.trig", "--no-wait"]), 2, &["--no-wait"]);
-    fails(&ann.run(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
-    fails(&ann.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
-    let topology = ann.server.path("topology.toml");
-    let direct = ann.run(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
-    assert_eq!(succeeds(&direct), "true\n", "an option takes precedence over BEAM_URL");
 }
 
 /// A server that sends these responses, each on a connection of its own. Returns its URL, and the

@@ -52,16 +52,17 @@ fn a_writer_says_that_its_certificate_has_expired_and_goes_on_with_a_new_one() {
     assert!(metrics.contains(&format!("client=\"backup\"}} {expiry}\n")), "{metrics}");
 }
 
-#[test]
-fn a_database_starts_while_its_authority_ends() {
-    let with_authority = |lifetime| {
-        let home = Home::empty();
-        let authority = Authority::create(&env(), &name("beam"), lifetime).unwrap();
-        succeeds(&home.run("topology init"));
-        authority.save(&home.path("beam-data/certs")).unwrap();
-        home
-    };
+/// A directory for `beam serve`, whose authority ends after this time.
+fn with_authority(lifetime: Duration) -> Home {
+    let home = Home::empty();
+    let authority = Authority::create(&env(), &name("beam"), lifetime).unwrap();
+    succeeds(&home.run("topology init"));
+    authority.save(&home.path("beam-data/certs")).unwrap();
+    home
+}
 
+#[test]
+fn an_authority_that_ends_soon_is_a_finding_and_must_be_rolled() {
     let home = with_authority(days(10));
     let _server = home.serve("");
     let status = succeeds(&home.run("status"));
@@ -72,7 +73,10 @@ fn a_database_starts_while_its_authority_ends() {
     fails(&home.run("cert client alice"), 1, &["beam cert ca --roll"]);
     succeeds(&home.run("cert ca --roll"));
     succeeds(&home.run("cert client alice"));
+}
 
+#[test]
+fn an_authority_that_has_ended_is_replaced_at_the_start() {
     let home = with_authority(Duration::ZERO);
     let server = home.serve("");
     assert!(

@@ -1,6 +1,6 @@
 //! Processes whose files are damaged, and `beam repairs`.
 
-use crate::processes::{Nodes, fails, succeeds};
+use crate::processes::{Nodes, succeeds};
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_wire::Role;
 use serde_json::Value;
@@ -93,7 +93,6 @@ fn kinds_of_files(data: &Path) -> BTreeMap<String, PathBuf> {
 fn a_repair_waits_for_the_end_of_a_pause_and_is_listed() {
     let mut nodes = start();
     assert_eq!(succeeds(&nodes.home.run("repairs list")), "no automatic repair was needed\n");
-    fails(&nodes.home.run("repairs pause 31d"), 2, &["at most 30 days"]);
     assert!(succeeds(&nodes.home.run("repairs pause 1h")).contains("paused until"));
 
     restart_with(&mut nodes, |data| Some(data.join("log/meta")), Damage::Halved);

@@ -1,7 +1,8 @@
-//! Who may do what: sites, tokens, graphs, limits, TLS.
+//! Who may do what: sites, stored tokens, graphs, memory, TLS. The scripts `access` and
+//! `access-limits` have the rest.
 
-use crate::inputs::{ENDLESS, numbers, read_source, source};
-use crate::processes::{Expect, Home, becomes, error_of, is_installed, succeeds};
+use crate::inputs::{numbers, read_source, source};
+use crate::processes::{Expect, Home, becomes, is_installed};
 use beam_testbed::skip;
 use reqwest::Method;
 use std::process::Command;
@@ -36,127 +37,18 @@ fn pages_of_other_sites_neither_read_nor_write() {
         }
     }
     assert_eq!(beam.query(EVERYTHING).header("origin", &beam.url).rows(), "");
-    beam.get("/").header("sec-fetch-site", "cross-site").expect(200);
-    beam.get("/sparql").header("host", "localhost/\"><").refused(400, "Host");
-    for (request, status) in [
-        (beam.request(Method::OPTIONS, "/sparql"), 204),
-        (beam.query("ASK {}"), 200),
-        (beam.query("ASK"), 400),
-    ] {
-        assert_eq!(
-            request
-                .header("origin", "https://app.test")
-                .expect(status)
-                .header("access-control-allow-origin"),
-            "https://app.test"
-        );
-    }
-
-    home.token("alice");
-    for line in [
-        "http --listen 0.0.0.0:0",
-        "http --listen [::]:0 --tokens tokens.json",
-        "dev --http 0.0.0.0:0",
-    ] {
-        assert!(error_of(&home.run(line)).contains("needs TLS and tokens"), "{line}");
-    }
 }
 
 #[test]
-fn tokens_have_roles_and_limits_until_they_are_revoked() {
+fn a_file_of_tokens_in_format_1_is_read() {
     let home = Home::small();
-    let (reader, writer) = (home.token("alice"), home.token("bob --role writer"));
-    let (small, hasty) = (
-        home.token("small --role writer --memory-mib 0.1 --body-mib 0.01"),
-        home.token("hasty --timeout 0.5"),
-    );
-    assert!(error_of(&home.run("token create bob")).contains("exists already"));
-    assert!(!home.read("tokens.json").contains(&reader[5..]));
-    let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
-    for path in ["/sparql", "/store?default", "/metrics", "/api/status", "/api/info"] {
-        assert!(
-            beam.get(path).refused(401, "Bearer").header("www-authenticate").contains("Bearer")
-        );
-        beam.get(path).bearer_auth("beam_0").refused(401, "unknown");
-        beam.get(path).basic_auth("any", Some(&reader)).expect(200);
-    }
-    for write in [
-        beam.update("CLEAR ALL"),
-        beam.put("default", ""),
-        beam.post("/store", "text/turtle", ""),
-        beam.request(Method::DELETE, "/store?default"),
-    ] {
-        write.bearer_auth(&reader).refused(403, "role writer");
-    }
-    beam.put("default", numbers(2000)).bearer_auth(&writer).expect(204);
-
-    let concatenated = "SELECT (GROUP_CONCAT(SHA512(STR(?o))) AS ?all) { ?s ?p ?o }";
-    beam.query(concatenated).bearer_auth(&reader).expect(200);
-    beam.query(concatenated).bearer_auth(&small).refused(413, "too large");
-    assert_eq!(
-        beam.query(EVERYTHING).bearer_auth(&reader).expect(200).header("cache-control"),
-        "private, no-cache"
-    );
-    beam.put("default", numbers(2000)).bearer_auth(&small).refused(413, "10485 bytes");
-    let inflates = zstd::encode_all(&b"\n".repeat(1 << 20)[..], 1).unwrap();
-    beam.put("default", inflates).bearer_auth(&small).refused(413, "10485 bytes");
-    beam.post("/sparql?timeout=1000", "application/sparql-query", ENDLESS)
-        .bearer_auth(&hasty)
-        .refused(503, "0.5 s");
-
-    succeeds(&home.run("token revoke alice"));
-    let status = |token| beam.query("ASK {}").bearer_auth(token).reply().status;
-    becomes(401, || status(&reader));
-    assert_eq!(status(&writer), 200);
-    let list = succeeds(&home.run("token list"));
-    assert!(list.contains("bob") && !list.contains("alice"), "{list}");
-
-    home.write("tokens.json", "{");
-    // A damaged file admits no token.
-    becomes(503, || status(&writer));
-    beam.get("/health").refused(503, "tokens");
-    assert!(error_of(&home.run("token create carol")).contains("line 1"));
     std::fs::copy(source("tests/compat/tokens/tokens.json"), home.path("tokens.json")).unwrap();
-    let stored = read_source("tests/compat/tokens/secret.txt").trim().to_owned();
-    // A file of format 1 is read.
-    becomes(200, || status(&stored));
-    beam.put("graph=urn:orders", numbers(1)).bearer_auth(&stored).expect(201);
-    beam.put("default", "").bearer_auth(&stored).expect(403);
-}
+    let secret = read_source("tests/compat/tokens/secret.txt").trim().to_owned();
+    let beam = home.serve("--tokens tokens.json");
 
-#[test]
-fn what_an_upload_expands_to_counts_against_the_limits_of_its_token() {
-    let home = Home::small();
-    let small = home.token("small --role writer --memory-mib 8 --body-mib 0.1");
-    let other = home.token("other --role writer");
-    let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
-    let prefix = format!("@prefix p: <urn:{}> .\n", "x".repeat(8000));
-    let list = format!("{prefix}<urn:s> <urn:p> ({}) .", "p:a ".repeat(10_000));
-    beam.put("default", list).bearer_auth(&small).refused(413, "8 MiB of memory");
-    let statements = format!("{prefix}{}", "p:a p:a p:a .\n".repeat(1000));
-    beam.put("default", statements)
-        .bearer_auth(&small)
-        .refused(413, "100 times the limit of the body");
-    let query = format!(
-        "PREFIX p: <urn:{}> ASK {{ VALUES ?x {{ {} }} }}",
-        "x".repeat(8000),
-        "p:a ".repeat(10_000)
-    );
-    for path in ["/sparql", "/api/check"] {
-        beam.post(path, "application/sparql-query", &*query)
-            .bearer_auth(&small)
-            .refused(413, "8 MiB");
-    }
-    let form = "multipart/form-data; boundary=b";
-    beam.post("/store?default", form, "x".repeat(2_200_000))
-        .bearer_auth(&other)
-        .refused(413, "outside of its files");
-    assert_eq!(beam.query(EVERYTHING).bearer_auth(&other).rows(), "");
-    let file = format!("<urn:s> <urn:p> 1 .{}", format!("#{}\n", "x".repeat(99)).repeat(50_000));
-    let body = format!(
-        "--b\r\nContent-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n{file}\r\n--b--\r\n"
-    );
-    beam.post("/store?default", form, body).bearer_auth(&other).expect(204);
+    beam.query("ASK {}").bearer_auth(&secret).expect(200);
+    beam.put("graph=urn:orders", numbers(1)).bearer_auth(&secret).expect(201);
+    beam.put("default", "").bearer_auth(&secret).expect(403);
 }
 
 #[test]

@@ -1,14 +1,11 @@
-//! The change feed over HTTP, and `beam changes`.
+//! The change feed over HTTP, and `beam changes`. The script `changes` has the refusals.
 
 use super::proxies::{installed, nginx};
 use crate::inputs::{numbers, source};
-use crate::processes::{
-    Expect, Home, Reply, Server, becomes, error_of, head_of, one_node, succeeds,
-};
+use crate::processes::{Expect, Home, Reply, Server, becomes, head_of, one_node, succeeds};
 use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder, skip};
 use beam_wire::Role;
-use reqwest::Method;
 use reqwest::blocking::{RequestBuilder, Response};
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -187,8 +184,19 @@ fn pages_events_and_the_command_agree_and_resume() {
     let all = format!("{snapshot}{rows}");
     assert_eq!(facts_of(&text_of(&pages(&beam, "after=start"))), facts_of(&all));
     assert_eq!(text_of(&pages(&beam, &format!("after={first}&graph=urn:g&graph=urn:none"))), "");
-    beam.get(&format!("/changes?after={place}&graph=urn:g")).refused(409, "other graphs");
 
+    the_command_copies_the_database(&home, &beam, &place, &rows);
+    assert_eq!(
+        facts_of(&beam.get("/db/copy/changes?after=start").expect(200).text()),
+        facts_of(&all)
+    );
+    a_stream_ends_when_its_database_is_dropped(&home, &beam);
+    beyond_the_verdict_window_changes_are_combined(&beam, &place, &snapshot);
+    a_follower_without_changes_prints_a_valid_patch(&home, &beam);
+}
+
+/// Creates the database `copy`. `rows` are the changes after `place`.
+fn the_command_copies_the_database(home: &Home, beam: &Server, place: &str, rows: &str) {
     succeeds(&home.run("database create copy"));
     for way in [String::new(), format!("--url {}", beam.url)] {
         let output = home.run(&format!("changes --after {place} {way}"));
@@ -202,32 +210,19 @@ fn pages_events_and_the_command_agree_and_resume() {
             succeeds(&home.run("patch all.rdfp --database copy"));
         }
     }
-    assert_eq!(
-        facts_of(&beam.get("/db/copy/changes?after=start").expect(200).text()),
-        facts_of(&all)
-    );
+}
 
+fn a_stream_ends_when_its_database_is_dropped(home: &Home, beam: &Server) {
     let of_copy = Events::of(beam.get("/db/copy/changes"));
     succeeds(&home.run("database drop copy --yes"));
     assert_eq!(of_copy.problem()["status"], 404);
-    let refuses = |path: &str, status, says: &str| {
-        for accepted in ["application/rdf-patch", "text/event-stream"] {
-            beam.get(path).header("accept", accepted).refused(status, says);
-        }
-    };
-    refuses(&format!("/db/copy/changes?after={end}"), 404, "copy");
-    refuses("/changes?after=1.5_ff__", 409, "after=start");
-    refuses("/changes?after=1.99999", 409, "does not exist yet");
-    refuses("/changes?after=1.5_ff", 400, "no place");
-    refuses("/changes?afer=start", 400, "unknown");
-    refuses("/changes?graph=urn:beam:config", 400, "settings");
-    beam.request(Method::POST, "/changes").expect(405);
+}
 
-    // Beyond the verdict window, one change set has the net effect. Beyond the history, there is
-    // none.
+/// `snapshot` has the facts at `place`.
+fn beyond_the_verdict_window_changes_are_combined(beam: &Server, place: &str, snapshot: &str) {
     for number in 0..2 * WINDOW {
         update(
-            &beam,
+            beam,
             &format!(
                 "DELETE WHERE {{ <urn:n> ?p ?o }} ; INSERT DATA {{ <urn:n> <urn:p> 'n{number}' }}"
             ),
@@ -239,10 +234,13 @@ fn pages_events_and_the_command_agree_and_resume() {
         combined.text().starts_with("TX .\n# combined 1.") && text.lines().count() == 11,
         "{text}"
     );
-    assert_eq!(facts_of(&text), facts_of(&text_of(&pages(&beam, "after=start"))));
+    assert_eq!(facts_of(&text), facts_of(&text_of(&pages(beam, "after=start"))));
     let mut behind = Events::of(beam.get(&format!("/changes?after={place}")));
-    let next = update(&beam, "INSERT DATA { <urn:next> <urn:p> 'x' }");
+    let next = update(beam, "INSERT DATA { <urn:next> <urn:p> 'x' }");
     assert!(behind.rows_until(&next).0.contains("A <urn:next>"));
+}
+
+fn a_follower_without_changes_prints_a_valid_patch(home: &Home, beam: &Server) {
     let quiet = home.path("quiet.rdfp").display().to_string();
     let line = format!("exec beam changes --follow --url {} > {quiet}", beam.url);
     let mut command = Process::spawn(&mut home.shell(&line)).unwrap();
@@ -250,21 +248,12 @@ fn pages_events_and_the_command_agree_and_resume() {
     command.signal(Signal::INT).unwrap();
     becomes(true, || command.exit_status().is_some());
     succeeds(&home.run("patch quiet.rdfp"));
-
-    succeeds(&home.run("erase --yes"));
-    let old = format!("after version {} are", place.split('_').next().unwrap());
-    refuses(&format!("/changes?after={place}"), 410, &old);
-    let said = error_of(&home.run(&format!("changes --after {place}")));
-    assert!(said.contains("--after start") && !said.contains("Resume"), "{said}");
-    refuses(&format!("/changes?after={place}"), 410, "after=start");
 }
 
 #[test]
 fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     let home = Home::small();
     let (own, other) = (home.token("own --read urn:own"), home.token("other"));
-    let blind = home.token("blind --read none");
-    home.token("anybody --anonymous");
     let (all, mut beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     let before = update(
         &all,
@@ -286,17 +275,6 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
         beam.get(&format!("/changes?after={before}")).bearer_auth(&own).expect(200).text(),
         rows
     );
-    update(
-        &all,
-        "INSERT DATA { <urn:secret> <urn:p> 3 . GRAPH <urn:own> { <urn:s> <urn:p> 'c' } }",
-    );
-    let snapshot = beam.get("/changes?after=start").bearer_auth(&own).expect(200).text();
-    assert_eq!(facts_of(&snapshot), [r#"<urn:s> <urn:p> "c" <urn:own> ."#].into());
-    for graph in ["urn:secret", "default"] {
-        beam.get(&format!("/changes?graph={graph}")).bearer_auth(&own).refused(403, "may not read");
-    }
-    beam.get("/changes").expect(401);
-    beam.get("/changes?after=start").bearer_auth(&blind).refused(403, "may not read any graph");
 
     let mut waiting = beam.send(&format!(
         "GET /changes?wait=25 HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {own}\r\n\r\n"
@@ -310,17 +288,26 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     update(&all, "INSERT DATA { GRAPH <urn:own> { <urn:s> <urn:p> 'd' } }");
     assert!(head_of(&mut waiting).starts_with("HTTP/1.1 401"));
 
-    // One version has 60 MB. The gateway takes little of that for a client that reads nothing, or
-    // that reads all.
+    a_large_version_takes_little_memory(&all, &beam, &other);
+
+    let events = Events::of(beam.get("/changes").bearer_auth(&other));
+    beam.process.signal(Signal::TERM).unwrap();
+    assert_eq!(events.problem()["status"], 503);
+    becomes(Some(true), || beam.process.exit_status().map(|status| status.success()));
+}
+
+/// One version has 60 MB. The gateway takes little of that for a client that reads nothing, or that
+/// reads all.
+fn a_large_version_takes_little_memory(all: &Server, beam: &Server, token: &str) {
     all.put("default", numbers(300)).expect(204);
     let peak_before = peak_mib(&beam.process);
     update(
-        &all,
+        all,
         &format!("INSERT {{ ?s <urn:long> '{}' }} WHERE {{ ?s ?p ?n }}", "x".repeat(200_000)),
     );
     let stall = |accepted: &str| {
         let headers =
-            format!("Host: localhost\r\nAuthorization: Bearer {other}\r\nAccept: {accepted}");
+            format!("Host: localhost\r\nAuthorization: Bearer {token}\r\nAccept: {accepted}");
         let mut socket =
             beam.send(&format!("GET /changes?after=start&timeout=2 HTTP/1.1\r\n{headers}\r\n\r\n"));
         assert!(head_of(&mut socket).starts_with("HTTP/1.1 200"));
@@ -328,7 +315,7 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     };
     let stalled = ["application/rdf-patch", "text/event-stream"].map(stall);
     let aborts = r#"route="/changes",cause="request_timeout",aborted="true"} 2"#;
-    becomes(true, || beam.get("/metrics").bearer_auth(&other).expect(200).text().contains(aborts));
+    becomes(true, || beam.get("/metrics").bearer_auth(token).expect(200).text().contains(aborts));
     for socket in stalled {
         let text = std::io::read_to_string(socket).unwrap();
         assert!(
@@ -337,15 +324,10 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
         );
     }
     assert!(
-        beam.get("/changes?after=start").bearer_auth(&other).expect(200).body.len() > 60_000_000
+        beam.get("/changes?after=start").bearer_auth(token).expect(200).body.len() > 60_000_000
     );
     let grown = peak_mib(&beam.process) - peak_before;
     assert!(grown < 40, "the gateway has grown by {grown} MiB");
-
-    let events = Events::of(beam.get("/changes").bearer_auth(&other));
-    beam.process.signal(Signal::TERM).unwrap();
-    assert_eq!(events.problem()["status"], 503);
-    becomes(Some(true), || beam.process.exit_status().map(|status| status.success()));
 }
 
 fn peak_mib(process: &Process) -> u64 {

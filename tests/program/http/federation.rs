@@ -43,14 +43,19 @@ fn fails(beam: &Server, url: &str, says: &str) {
 }
 
 #[test]
-fn nothing_is_reached_until_it_is_listed_and_a_token_has_the_right() {
+fn nothing_is_reached_until_it_is_listed() {
     let other = OtherStore::with(&numbers(1));
     let url = format!("{}/sparql", other.url);
     let home = Home::small();
     let beam = home.dev();
     fails(&beam, &url, "[federation]");
     assert!(other.take_requests().is_empty());
+}
 
+#[test]
+fn a_token_needs_the_right_to_reach_a_listed_server() {
+    let other = OtherStore::with(&numbers(1));
+    let url = format!("{}/sparql", other.url);
     let (home, _cluster) = allowing(&[&url], "");
     let (plain, trusted) = (home.token("plain --role writer"), home.token("trusted --federate"));
     let beam = home.gateway("--tokens tokens.json");

@@ -2,7 +2,6 @@
 
 mod access;
 mod administration;
-mod answers;
 mod audit;
 mod bindings;
 mod callers;
@@ -11,7 +10,6 @@ mod databases;
 mod endpoints;
 mod external;
 mod federation;
-mod history;
 mod manual;
 mod mcp;
 mod nodes;
@@ -24,11 +22,8 @@ mod protocol;
 mod providers;
 mod proxies;
 mod public;
-mod published;
 mod rdf4j;
 mod routes;
-mod settings;
-mod shapes;
 mod shares;
 mod space;
 mod store;

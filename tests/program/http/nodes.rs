@@ -59,9 +59,6 @@ fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
         gateway.get(&format!("/sparql?query=ASK{{?s ?p 1}}&timeout=1&{more}")).bearer_auth(token)
     };
     assert!(get(&strict, "").expect(200).text().contains("true"));
-    get(&strict, "max-age=soon").refused(400, "such as 500ms");
-    get(&strict, "at=1.1&max-age=1s").refused(400, "only one of them");
-    assert!(error_of(&home.run("query --at 1.1 --max-age 1s ASK{}")).contains("only one of them"));
 
     drop(second);
     for (token, more) in [
@@ -112,9 +109,9 @@ fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
     let home = Home::small();
     let _cluster = home.dev();
     let address = free_address().unwrap();
-    let (_never_read, stderr) = std::io::pipe().unwrap();
+    let (unread, stderr) = std::io::pipe().unwrap();
     let mut command = home.command(&format!("http --listen {address}"));
-    let _gateway =
+    let gateway =
         Process::spawn_into(command.env("BEAM_LOG", "beam_node::http=debug"), stderr).unwrap();
 
     // Each request logs a line, and a pipe holds 64 KiB.
@@ -122,6 +119,11 @@ fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
     let ask = || client.get(format!("http://{address}/sparql?query=ASK%7B%7D")).send();
     becomes(true, || ask().is_ok_and(|response| response.status() == 200));
     (0..1500).for_each(|_| assert_eq!(ask().unwrap().status(), 200));
+
+    // The pipe ends once both the process and its command have closed it.
+    drop((gateway, command));
+    let log = std::io::read_to_string(unread).unwrap();
+    assert!(log.matches("request").count() > 10, "the requests have not filled the pipe: {log}");
 }
 
 #[test]

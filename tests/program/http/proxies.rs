@@ -200,7 +200,6 @@ fn http_1_0_gets_the_length_of_a_result_and_needs_no_host_for_health() {
     becomes(true, || get("/health", "").starts_with("HTTP/1.0 200"));
     assert!(get("/sparql", "").starts_with("HTTP/1.0 400"));
     assert!(get("/sparql", "Host: other.test\r\n").starts_with("HTTP/1.0 403"));
-    beam.query("ASK {}").header("host", "beam").refused(403, "proxy_set_header Host");
 
     let rows = |limit| {
         let target =

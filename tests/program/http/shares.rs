@@ -34,6 +34,7 @@ fn one_token_leaves_room_for_the_others() {
         |request: reqwest::blocking::RequestBuilder| request.bearer_auth(&greedy).reply().status;
     let download = "GET /store?graph=urn:large&format=nt";
 
+    // Uploads that never end.
     let uploads = many(
         70,
         "PUT /store?graph=urn:slow",
@@ -43,6 +44,7 @@ fn one_token_leaves_room_for_the_others() {
     beam.put("graph=urn:small", numbers(2)).bearer_auth(&other).expect(201);
     drop(uploads);
 
+    // Downloads that are never read.
     let downloads = many(20, download, "\r\n");
     becomes(429, || as_greedy(beam.get("/store?default&timeout=0.3")));
     beam.get("/store?graph=urn:large&format=nt").bearer_auth(&other).expect(200);
@@ -53,6 +55,7 @@ fn one_token_leaves_room_for_the_others() {
     becomes(200, || as_greedy(beam.get("/store?graph=urn:small&timeout=0.3")));
     drop(downloads);
 
+    // Queries that never end.
     let body = format!(
         "Content-Type: application/sparql-query\r\nContent-Length: {}\r\n\r\n{ENDLESS}",
         ENDLESS.len()
@@ -69,6 +72,7 @@ fn one_token_leaves_room_for_the_others() {
     assert_eq!(all.metric(&["beam_api_queries_running"]), 16.0);
     drop((queries, rest));
 
+    // A stalled download is aborted, and then no longer counts among the token's queries.
     let mut stalled = send(&stalling, download, "\r\n");
     assert!(head_of(&mut stalled).starts_with("HTTP/1.1 200"));
     becomes(200, || beam.query("ASK {}").bearer_auth(&stalling).reply().status);

@@ -113,6 +113,7 @@ impl Outcome {
                 shown += &prefixed("stdout:", &body);
                 shown += &prefixed("stderr:", &mask(&self.stderr));
                 match status.code() {
+                    Some(0) if !shown.is_empty() => {}
                     Some(code) => shown += &format!("exit: {code}\n"),
                     None => shown += &format!("{status}\n"),
                 }

@@ -1,13 +1,12 @@
 //! The URLs of Fuseki, RDF4J and GraphDB have the meaning of these stores.
 
-mod administration;
 mod fuseki;
 mod java;
 mod meaning;
 mod moving;
 mod requests;
 
-use crate::processes::{Expect, Reply, Server};
+use crate::processes::{Reply, Server};
 use reqwest::blocking::RequestBuilder;
 
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -16,21 +15,11 @@ fn encoded(text: &str) -> String {
     url::form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
-fn query(server: &Server, path: &str, text: &str) -> RequestBuilder {
-    server.post(path, "application/sparql-query", text)
-}
-
 fn update(server: &Server, path: &str, text: &str) -> RequestBuilder {
     server.post(path, "application/sparql-update", text)
 }
 
-/// The lines of N-Quads, sorted, without `urn:` and the labels of blank nodes.
-fn facts(request: RequestBuilder) -> String {
-    lines(&request.header("accept", "application/n-quads").expect(200))
-        .join(" ")
-        .replace("urn:", "")
-}
-
+/// The sorted lines of a body, without the labels of blank nodes.
 fn lines(reply: &Reply) -> Vec<String> {
     let line = |line: &str| {
         Vec::from_iter(
