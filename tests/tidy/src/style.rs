@@ -7,7 +7,7 @@ const COLUMNS: usize = 100;
 
 /// How often a condition is still written as a filter. Lower the number when you can, and never
 /// raise it.
-const CONDITIONS_AS_FILTERS_MAX: usize = 999;
+const CONDITIONS_AS_FILTERS_MAX: usize = 225;
 
 /// The Rust files of the workspace, without the examples of releases, which must stay as they were.
 fn all_sources() -> Vec<(String, String)> {

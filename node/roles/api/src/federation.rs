@@ -151,8 +151,7 @@ type Fetched = std::result::Result<Received, FetchError>;
 impl beam_engine::Web for Calls {
     fn check(&self, url: &str) -> Result<()> {
         if !self.has_right && !self.allowed.policy.allow.is_empty() {
-            let advice = "an operator gives that right with `beam token create --federate`. \
-                          Programs and gateways need this release";
+            let advice = "an operator gives that right with `beam token create --federate`";
             return Err(CallError::never(
                 Code::Denied,
                 format!("permission denied: this caller may not reach other servers: {advice}"),

@@ -5,11 +5,13 @@ use crate::stored::{A26F149, SEGMENTS, Sample};
 use beam_disk::{Directory, Disk, DiskFile, DiskSpace};
 use beam_segments::{Lifetimes, Order};
 use beam_store::{Disks, Identity, OpenError, Selection, Store, StoreOptions};
+use beam_testbed::output::succeeds;
 use beam_testbed::{Process, name};
 use beam_wire::message::view::KeyInterval;
 use futures::future::BoxFuture;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, Ordering};
 use tempfile::TempDir;
@@ -88,24 +90,37 @@ impl Disk for Failing {
     }
 }
 
-/// One view of a sample, unpacked.
+/// A view of an earlier layout.
 struct OldView {
     directory: PathBuf,
-    _unpacked: TempDir,
+    _parent: TempDir,
 }
 
 impl OldView {
     fn of(sample: Sample) -> OldView {
-        let unpacked = tempfile::tempdir().unwrap();
-        sample.unpack("beam-data.tar.zst", unpacked.path());
-        let directory = unpacked.path().join("beam-data/nodes/view-va-1a/view");
-        OldView { directory, _unpacked: unpacked }
+        let parent = tempfile::tempdir().unwrap();
+        sample.unpack("beam-data.tar.zst", parent.path());
+        let directory = parent.path().join("beam-data/nodes/view-va-1a/view");
+        OldView { directory, _parent: parent }
+    }
+
+    fn copy(&self) -> OldView {
+        let parent = tempfile::tempdir().unwrap();
+        succeeds(&Command::new("cp").arg("-R").arg(&self.directory).arg(parent.path()).output().unwrap());
+        OldView { directory: parent.path().join("view"), _parent: parent }
     }
 
     fn open(&self, disk: Failing) -> Result<Store, OpenError> {
         let serves = Identity::read(&self.directory).unwrap().ranges().remove(0);
         let options = StoreOptions { disks: Arc::new(disk), ..StoreOptions::default() };
-        beam_migrate::open(&self.directory, &name("beam"), &serves, &options)
+        let open = || beam_migrate::open(&self.directory, &name("beam"), &serves, &options);
+        // A process that another test starts has this one's locks until it has loaded its program.
+        loop {
+            match open() {
+                Err(OpenError::InUse { .. }) => std::thread::yield_now(),
+                opened => return opened,
+            }
+        }
     }
 
     /// Converts it without a fault, and returns a hash of all that it then has.
@@ -134,9 +149,10 @@ impl OldView {
 #[test]
 fn a_conversion_that_ends_at_any_step_twice_gives_the_same_view() {
     for sample in [A26F149, SEGMENTS] {
-        let expected = OldView::of(sample).content();
+        let original = OldView::of(sample);
+        let expected = original.copy().content();
         for changes in 0.. {
-            let view = OldView::of(sample);
+            let view = original.copy();
             if view.open(Failing::after(changes)).is_ok() {
                 assert!(changes > 3, "the conversion has written no file");
                 break;
@@ -150,10 +166,11 @@ fn a_conversion_that_ends_at_any_step_twice_gives_the_same_view() {
 #[test]
 fn a_conversion_without_room_is_refused_and_changes_nothing() {
     let view = OldView::of(SEGMENTS);
+    let expected = view.copy().content();
     let full = Failing { free_bytes: 128 << 20, ..Failing::after(isize::MAX) };
     let refusal = view.open(full).err().unwrap().to_string();
     assert!(refusal.contains("converting its earlier layout needs"), "{refusal}");
-    assert_eq!(view.content(), OldView::of(SEGMENTS).content());
+    assert_eq!(view.content(), expected);
 }
 
 #[test]

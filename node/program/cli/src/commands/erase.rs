@@ -151,8 +151,7 @@ fn remains(erasure: &Erasure) -> Vec<&'static str> {
         "backups and exports: make a new backup, and delete the old ones",
         "the log of a restore from an earlier base, until a running writer or `beam backup URL \
          --base-every 0s` adds one",
-        "standbys, until they reach this version; those of an older release, until their history \
-         has passed",
+        "standbys, until they reach this version",
         "the disks of removed nodes, and files that a recovery has set aside",
         "audit files that were written with --audit-text",
         "log lines, and the histories of shells and browsers, that quote it",

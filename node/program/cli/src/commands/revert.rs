@@ -151,7 +151,7 @@ impl Report {
         let has_left_out = self.not_undone.iter().flatten().any(|left| !left.are_new_prefixes);
         if has_left_out && reverted.version.is_none() && reverted.conflicts == 0 {
             let why = "nothing was changed: undoing shapes and settings needs an admin's \
-                       certificate, and api nodes of this release";
+                       certificate";
             return Err(CallError::never(Code::Denied, why).into());
         }
         Ok(())

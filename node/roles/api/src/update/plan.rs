@@ -120,8 +120,8 @@ impl Updates {
         let latest = tokio::select! { biased;
             latest = &mut asking => latest?,
             planned = &mut planning => {
-                if planned.as_ref().is_ok_and(Planned::needs_no_confirmation)
-                    || is_planted(Bug::SnapshotUnconfirmed)
+                if is_planted(Bug::SnapshotUnconfirmed)
+                    || planned.as_ref().is_ok_and(Planned::needs_no_confirmation)
                 {
                     return Ok((Snapshot { version: guess, is_guess: true }, planned?));
                 }

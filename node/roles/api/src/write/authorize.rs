@@ -40,8 +40,8 @@ impl SettingsWrite {
         // The node that commits the transaction would not know that the shapes change, because it
         // reads back only the parts that came in pieces.
         if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
-            let message = "shapes above 1 MB need a newer client: upgrade it, or use a SPARQL \
-                           update. Nothing was changed";
+            let message = "a part with shapes must be sent in pieces, as the SDK does. Nothing was \
+                           changed";
             return Err(CallError::never(Code::TooLarge, message));
         }
         SettingsWrite::of(&part.terms, &part.known, [&part.deletes, &part.inserts])

@@ -75,9 +75,6 @@ impl Sender {
         client: &Identity,
         RevertRequest { revert, options }: &RevertRequest,
     ) -> Sender {
-        // Released clients lack the option. They state that the user is an admin by a special graph
-        // in the subset, which no user can name.
-        let is_user_admin = options.is_user_admin || revert.revert.subset.has_every_graph();
-        Sender::for_user(client, revert.user.as_ref(), is_user_admin)
+        Sender::for_user(client, revert.user.as_ref(), options.is_user_admin)
     }
 }
