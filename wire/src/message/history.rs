@@ -55,11 +55,6 @@ impl Subset {
         self.graph.as_ref().filter(|graph| **graph != every_graph())
     }
 
-    /// Whether it is the result of [`Subset::with_settings`] for all graphs.
-    pub fn has_every_graph(&self) -> bool {
-        self.graph == Some(every_graph())
-    }
-
     /// Whether a revert by an admin's client selects the settings and the shapes among these facts.
     /// A client that acts for a user must ask for that, by naming their graph or by
     /// [`Subset::with_settings`].

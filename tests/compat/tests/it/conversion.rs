@@ -106,7 +106,9 @@ impl OldView {
 
     fn copy(&self) -> OldView {
         let parent = tempfile::tempdir().unwrap();
-        succeeds(&Command::new("cp").arg("-R").arg(&self.directory).arg(parent.path()).output().unwrap());
+        succeeds(
+            &Command::new("cp").arg("-R").arg(&self.directory).arg(parent.path()).output().unwrap(),
+        );
         OldView { directory: parent.path().join("view"), _parent: parent }
     }
 
