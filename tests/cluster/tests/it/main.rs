@@ -55,3 +55,7 @@ mod verify;
 mod views;
 mod watch;
 mod writes;
+
+/// The allocator of the program. That of the system takes a tenth of these tests' time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
