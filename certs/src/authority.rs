@@ -288,7 +288,7 @@ pub(crate) fn leaf_params(principal: &Principal) -> Result<CertificateParams, Ce
         return params_with_uri(identity, &principal.to_string());
     }
 
-    // Nodes of earlier releases accept this form, and have only the database `default`.
+    // A renewal must keep the URI of the certificates that are in use.
     let mut params = params_with_uri(identity, &identity.to_string())?;
     params.distinguished_name.push(DnType::OrganizationalUnitName, ALL_DATABASES_UNIT);
     Ok(params)

@@ -14,4 +14,4 @@ mod remote;
 mod renewal;
 mod repairs;
 mod serve;
-mod turns;
+mod stop_order;

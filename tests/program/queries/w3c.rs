@@ -8,7 +8,7 @@ use beam_wire::env::sim::amount;
 fn w3c_suites_pass_on_clusters() {
     // With one partition, views run whole queries. With more, api nodes run them.
     run_suites(&mut LocalCluster::start(1).in_second_database());
-    run_suites(&mut LocalCluster::start(2).in_second_database());
+    run_suites(&mut LocalCluster::start(2));
     if amount(false, true) {
         run_suites(&mut Layout::three_datacenters("5").start());
     }

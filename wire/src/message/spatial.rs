@@ -50,14 +50,6 @@ pub struct Window {
     pub has_boxless: bool,
 }
 
-impl Window {
-    /// Whether it has the geometries of other systems. Release 0.2.0 has hashes of 64 bits, and
-    /// expects a grid in its own coordinates.
-    pub fn has_other_systems(&self) -> bool {
-        self.has_boxless || self.system > u32::MAX.into()
-    }
-}
-
 /// What a search returns for each window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WindowResult {

@@ -1,8 +1,7 @@
 //! Reads from a certificate which databases its holder may use.
 //!
-//! The URI names them. There is one exception, because earlier releases refuse such a URI, and a
-//! gateway must reach their nodes during an upgrade: Beam's own authority grants all databases by a
-//! unit in the subject, and leaves the URI as it was. The unit means nothing in a certificate of
+//! The URI names them. There is one exception, which stored certificates have: Beam's own authority
+//! grants all databases by a unit in the subject. The unit means nothing in a certificate of
 //! another authority, which may copy the subject from a request without looking at it.
 
 use super::Tls;

@@ -20,6 +20,7 @@ use beam_wire::message::ownership::{
 };
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, LogIndex, Timestamp, Version};
+use fence::Ownerships;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,9 +47,9 @@ pub(super) struct KnownBackups {
     disk: Arc<dyn Disk>,
     opened: Instant,
     known: Watched<Table>,
-    /// When the files were last written; none if that has failed. The lock is held during each
-    /// write.
-    saved: Arc<Mutex<Option<Instant>>>,
+    /// When the files were last written, and with which ownerships; none if that has failed. The
+    /// lock is held during each write.
+    saved: Arc<Mutex<Option<(Instant, Ownerships)>>>,
 }
 
 impl KnownBackups {
@@ -65,14 +66,9 @@ impl KnownBackups {
         for (url, ownership) in std::mem::take(&mut table.ownerships) {
             table.adopt(url, ownership, now);
         }
+        let saved = Arc::new(Mutex::new(Some((env.now(), table.ownerships.clone()))));
         let known = Watched::new(table);
-        KnownBackups {
-            env: env.clone(),
-            disk,
-            opened: env.now(),
-            known,
-            saved: Arc::new(Mutex::new(Some(env.now()))),
-        }
+        KnownBackups { env: env.clone(), disk, opened: env.now(), known, saved }
     }
 
     /// Answers [`LogBackupDetails`].
@@ -235,10 +231,14 @@ impl KnownBackups {
     async fn save(&self, save: Save) -> Result<(), CallError> {
         let mut saved = self.saved.clone().lock_owned().await;
         let now = self.env.now();
-        if save == Save::Later && saved.is_some_and(|saved| now < saved + SAVE_EVERY) {
+        let ownerships = self.known.read(|table| table.ownerships.clone());
+        // A repeated update finds its change in memory, even if the first one has not written it.
+        let is_current = |(at, written): &(Instant, Ownerships)| {
+            now < *at + SAVE_EVERY && *written == ownerships
+        };
+        if save == Save::Later && saved.as_ref().is_some_and(is_current) {
             return Ok(());
         }
-        // After a failure, a repeated update finds its change in memory, and must write it anyway.
         *saved = None;
 
         let disk = self.disk.clone();
@@ -256,7 +256,7 @@ impl KnownBackups {
         };
         let mut saved = self.env.blocking(write).await.map_err(failed)?;
         self.disk.settled().await.map_err(|why| failed(why.into()))?;
-        *saved = Some(now);
+        *saved = Some((now, ownerships));
         Ok(())
     }
 

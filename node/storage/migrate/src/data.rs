@@ -37,15 +37,15 @@ pub struct OldData {
     generations: Vec<Vec<Table>>,
     /// Newest first.
     segments: Vec<Arc<Segment>>,
-    hot: Option<Keyspace>,
+    hot: Keyspace,
     past: Vec<Table>,
     /// The clears whose facts still have live rows, oldest first.
     clears: Vec<Clear>,
 }
 
-/// The rows of a keyspace whose keys begin with a tag. It is empty without a keyspace.
+/// The rows of a keyspace whose keys begin with a tag.
 struct Table {
-    keyspace: Option<Keyspace>,
+    keyspace: Keyspace,
     tag: Option<u8>,
 }
 
@@ -53,9 +53,8 @@ impl Table {
     /// Returns the keys, without the tag, and their values.
     fn rows(&self) -> impl Iterator<Item = Result<(Vec<u8>, Slice)>> + Send + use<> {
         let tag = self.tag.as_slice();
-        let rows = self.keyspace.as_ref().map(|keyspace| keyspace.prefix(tag));
         let tag_bytes = tag.len();
-        rows.into_iter().flatten().map(move |row| {
+        self.keyspace.prefix(tag).map(move |row| {
             let (key, value) = row.into_inner().map_err(failed)?;
             Ok((key[tag_bytes..].to_vec(), value))
         })
@@ -73,11 +72,7 @@ impl OldData {
                 0 => table(LAYOUT_1[usize::from(number)], None),
                 _ => table(&format!("fresh-{generation}"), Some(number)),
             });
-            let tables = tables.collect::<Result<Vec<_>>>()?;
-            if tables[TERMS].keyspace.is_none() {
-                return Err(damaged("a generation"));
-            }
-            generations.push(tables);
+            generations.push(tables.collect::<Result<Vec<_>>>()?);
         }
 
         let memory = Memory::new(store.cache_bytes());
@@ -167,12 +162,11 @@ impl OldData {
             Value::Deleted => Ok(None),
             Value::Live(inserted) => Ok(Some(inserted)),
             Value::Hot => {
-                let missing = || damaged("the row of a hot fact");
-                let hot = self.hot.as_ref().ok_or_else(missing)?;
-                match hot.get(Key::live(Order::Spog, fact).as_ref()).map_err(failed)?.as_deref() {
+                let key = Key::live(Order::Spog, fact);
+                match self.hot.get(key.as_ref()).map_err(failed)?.as_deref() {
                     Some([0, ..]) => Ok(None),
                     Some([1, since @ ..]) => read_index(since).map(Some),
-                    _ => Err(missing()),
+                    _ => Err(damaged("the row of a hot fact")),
                 }
             }
         }

@@ -1,6 +1,7 @@
 //! fjall while it is open, and its errors.
 
 use crate::Result;
+use crate::meta::damaged;
 use beam_store::StorageError;
 use fjall::{
     AbstractTree, CompressionType, Database, Error, Keyspace, KeyspaceCreateOptions, LsmError,
@@ -18,6 +19,10 @@ pub struct Engine(Database);
 
 impl Engine {
     pub fn open(path: &Path, cache_bytes: u64) -> Result<Engine> {
+        // Without this file, fjall would try to create a new database.
+        if !path.join("version").try_exists()? {
+            return Err(damaged("the file `version`"));
+        }
         let builder =
             Database::builder(path).cache_size(cache_bytes).max_cached_files(Some(FILES_MAX));
         let builder = builder.journal_compression(CompressionType::None).worker_threads(1);
@@ -27,31 +32,28 @@ impl Engine {
         opened.map(Engine).map_err(failed)
     }
 
-    /// Returns the keyspace with a name, or none if it does not exist.
-    pub fn keyspace(&self, name: &str) -> Result<Option<Keyspace>> {
-        if !self.0.keyspace_exists(name) {
-            return Ok(None);
-        }
-        self.0.keyspace(name, KeyspaceCreateOptions::default).map(Some).map_err(failed)
+    pub fn has_keyspace(&self, name: &str) -> bool {
+        self.0.keyspace_exists(name)
     }
 
-    /// Returns the sequence number of the newest write outside the journal, if there is one.
-    pub fn newest_in_tables(&self) -> Result<Option<u64>> {
-        let mut newest = None;
-        for name in self.0.list_keyspace_names() {
-            let keyspace = self.keyspace(&name)?;
-            newest = newest.max(keyspace.and_then(|it| it.tree.get_highest_persisted_seqno()));
+    /// Returns a keyspace that the layout has. fjall forgets one that has lost a file.
+    pub fn keyspace(&self, name: &str) -> Result<Keyspace> {
+        if !self.has_keyspace(name) {
+            return Err(damaged(&format!("the keyspace `{name}`")));
         }
-        Ok(newest)
+        self.0.keyspace(name, KeyspaceCreateOptions::default).map_err(failed)
     }
 
     /// After a damaged entry, fjall ignores the rest of its journal. Tables that it wrote earlier
     /// may contain later data, so parts of the view would be of different indexes. Each batch has
     /// written to `meta`, so no table may be newer than that.
     pub fn check_journal(&self, meta: &Keyspace) -> Result<()> {
-        if self.newest_in_tables()? > meta.tree.get_highest_seqno() {
-            let why = "its journal ends before the data in its tables";
-            return Err(StorageError::Damaged(why.into()));
+        for name in self.0.list_keyspace_names() {
+            let newest_in_tables = self.keyspace(&name)?.tree.get_highest_persisted_seqno();
+            if newest_in_tables > meta.tree.get_highest_seqno() {
+                let why = "its journal ends before the data in its tables";
+                return Err(StorageError::Damaged(why.into()));
+            }
         }
         Ok(())
     }

@@ -13,12 +13,13 @@ mod old_file;
 
 use beam_remote::copy::received::check_term;
 use beam_segments::Lifetimes;
-use beam_store::{OpenError, StorageError, Store, StoreOptions, UNCONVERTED, orders};
+use beam_store::{OpenError, SEGMENTS, StorageError, Store, StoreOptions, UNCONVERTED, orders};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Space};
 use data::OldData;
 use engine::Engine;
 use meta::Meta;
+use old_file::OldFile;
 use std::path::Path;
 use std::{fs, io};
 
@@ -54,22 +55,36 @@ pub fn open(
 fn convert(store: &Store) -> Result<()> {
     let directory = store.directory();
     let engine = Engine::open(&directory.join(UNCONVERTED), store.cache_bytes() / 8)?;
-    let Some(meta) = Meta::read(&engine, store)? else { return Ok(()) };
+    let Some(meta) = Meta::read(&engine)? else { return Ok(()) };
+    let data = OldData::open(&engine, &meta, store)?;
 
-    // A killed conversion has left its new files.
-    let old_files = Vec::from_iter(meta.manifest.files().map(|file| file.name.as_str()));
-    store.remove_files_except(&old_files)?;
+    remove_leftovers(store, &meta)?;
     let file_bytes: u64 = meta.manifest.files().map(|file| file.hashes.bytes).sum();
     check_room(store, engine.bytes()? + file_bytes)?;
 
     tracing::info!("converting the view in {} from an earlier layout", directory.display());
-    let data = OldData::open(&engine, &meta, store)?;
     let needed = Lifetimes::outliving(meta.progress.oldest);
     for space in [Space::Subject, Space::Object] {
-        copy_facts(&data, space, needed, store)?;
+        let live = copy_facts(&data, space, needed, store)?;
+        if space == Space::Subject {
+            meta.check_facts(live)?;
+        }
     }
     copy_terms(&data, store)?;
     meta.copy_to(store, &engine)
+}
+
+/// Removes the files of a killed conversion. Every file of layout 2 stays, because a damaged
+/// journal may show an older manifest, which does not name the last copy of some facts.
+fn remove_leftovers(store: &Store, meta: &Meta) -> Result<()> {
+    let mut kept = Vec::from_iter(meta.manifest.files().map(|file| file.name.clone()));
+    for entry in fs::read_dir(store.directory().join(SEGMENTS))? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if OldFile::open(store.directory(), &name)?.opens_as_layout_2() {
+            kept.push(name);
+        }
+    }
+    Ok(store.remove_files_except(&Vec::from_iter(kept.iter().map(String::as_str)))?)
 }
 
 fn check_room(store: &Store, bytes: u64) -> Result<()> {
@@ -84,14 +99,17 @@ fn check_room(store: &Store, bytes: u64) -> Result<()> {
     Err(io::Error::new(io::ErrorKind::StorageFull, message).into())
 }
 
-fn copy_facts(data: &OldData, space: Space, needed: Lifetimes, store: &Store) -> Result<()> {
+/// Returns the number of live facts.
+fn copy_facts(data: &OldData, space: Space, needed: Lifetimes, store: &Store) -> Result<u64> {
     let orders = orders(space);
     let mut versions = data.versions(orders[0], needed)?;
+    let mut live = 0;
     loop {
         let some = versions.by_ref().take(SEGMENT_FACTS).collect::<Result<Vec<_>>>()?;
         if some.is_empty() {
-            return Ok(());
+            return Ok(live);
         }
+        live += some.iter().filter(|(_, _, deleted)| deleted.is_none()).count() as u64;
         store.ingest(some.iter().map(|version| (orders, version)), &[])?;
     }
 }

@@ -51,30 +51,36 @@ impl Manifest {
 }
 
 impl Meta {
-    /// Returns none if the view has applied nothing, or has only a part of a copy.
-    pub fn read(engine: &Engine, store: &Store) -> Result<Option<Meta>> {
-        let lost = || StorageError::Damaged("its earlier layout has lost its progress".into());
-        let keyspace = engine.keyspace("meta")?.ok_or_else(lost)?;
+    /// Returns none if the view has only a part of a copy.
+    pub fn read(engine: &Engine) -> Result<Option<Meta>> {
+        let keyspace = engine.keyspace("meta")?;
         if get(&keyspace, "unfinished")?.is_some() || get(&keyspace, "image")?.is_some() {
             return Ok(None);
         }
         let mut progress = read_progress(&keyspace)?;
-        if progress.applied == LogIndex(0) {
-            let has_data = store.has_any_file()? || engine.newest_in_tables()?.is_some();
-            return if has_data { Err(lost()) } else { Ok(None) };
-        }
         engine.check_journal(&keyspace)?;
 
         let manifest = match get(&keyspace, "manifest")? {
             Some(manifest) => decode(&manifest, "the manifest")?,
             None => {
-                let is_layout_1 = engine.keyspace("terms")?.is_some();
+                let is_layout_1 = engine.has_keyspace("terms");
                 let generations = vec![u64::from(!is_layout_1)];
                 Manifest { segments: Vec::new(), generations, history: None }
             }
         };
         let clears = std::mem::take(&mut progress.unsettled.clears);
         Ok(Some(Meta { progress, clears, manifest, keyspace }))
+    }
+
+    /// Fails unless the view has counted this many live facts in its subject space. The count is
+    /// not exact during a clear or a large transaction.
+    pub fn check_facts(&self, live: u64) -> Result<()> {
+        let is_exact = self.clears.is_empty() && self.progress.unsettled.applying.is_none();
+        if is_exact && live != self.progress.facts {
+            let why = format!("its earlier layout has {live} of {} facts", self.progress.facts);
+            return Err(StorageError::Damaged(why));
+        }
+        Ok(())
     }
 
     /// Gives a store the verdict checkpoint, the checksums, the counters and the progress.
@@ -111,7 +117,7 @@ impl Meta {
                 put(&slots_key(number), &chunk?)?;
             }
         }
-        for row in engine.keyspace("checkpoint")?.iter().flat_map(Keyspace::iter) {
+        for row in engine.keyspace("checkpoint")?.iter() {
             let (key, piece) = row.into_inner().map_err(failed)?;
             put(&key, &piece)?;
         }
@@ -120,7 +126,7 @@ impl Meta {
 }
 
 fn copy_counters(engine: &Engine, batch: &mut Batch<'_>) -> Result<()> {
-    for row in engine.keyspace("counts")?.iter().flat_map(Keyspace::iter) {
+    for row in engine.keyspace("counts")?.iter() {
         let (key, count) = row.into_inner().map_err(failed)?;
         let (named, predicate) = key.split_last().ok_or_else(|| damaged("a counter"))?;
         let count = u64::from_le_bytes(count[..].try_into().map_err(|_| damaged("a counter"))?);
@@ -134,7 +140,8 @@ fn get(keyspace: &Keyspace, key: impl AsRef<[u8]>) -> Result<Option<Slice>> {
 }
 
 fn read_progress(meta: &Keyspace) -> Result<Progress> {
-    let Some(value) = get(meta, "progress")? else { return Ok(Progress::default()) };
+    // A view that has applied nothing cannot be told from one whose journal is damaged.
+    let value = get(meta, "progress")?.ok_or_else(|| damaged("the progress"))?;
     let (mut progress, rest): (Progress, _) =
         codec::take(&value).map_err(|_| damaged("the progress"))?;
     if !rest.is_empty() {

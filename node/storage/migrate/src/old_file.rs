@@ -1,7 +1,7 @@
 //! A segment or a write history of layout 2.
 
 use crate::Result;
-use beam_segments::ReadAt;
+use beam_segments::{Memory, ReadAt, first_format};
 use beam_store::{SEGMENTS, StorageError};
 use beam_wire::message::view::FileHashes;
 use serde::Deserialize;
@@ -27,19 +27,30 @@ pub struct OldFile {
 impl FileRecord {
     /// Opens the file in the directory of its view.
     pub fn open(&self, directory: &Path) -> Result<OldFile> {
-        let name = self.name.clone();
-        let file = match File::open(directory.join(SEGMENTS).join(&name)) {
+        let file = OldFile::open(directory, &self.name)?;
+        if file.bytes != self.hashes.bytes {
+            let why =
+                format!("{} has {} bytes instead of {}", self.name, file.bytes, self.hashes.bytes);
+            return Err(StorageError::Damaged(why));
+        }
+        Ok(file)
+    }
+}
+
+impl OldFile {
+    pub fn open(directory: &Path, name: &str) -> Result<OldFile> {
+        let file = match File::open(directory.join(SEGMENTS).join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 return Err(StorageError::Damaged(format!("{name} is missing")));
             }
             file => file?,
         };
-        let bytes = file.metadata()?.len();
-        if bytes != self.hashes.bytes {
-            let why = format!("{name} has {bytes} bytes instead of {}", self.hashes.bytes);
-            return Err(StorageError::Damaged(why));
-        }
-        Ok(OldFile { name, bytes, file })
+        Ok(OldFile { name: name.into(), bytes: file.metadata()?.len(), file })
+    }
+
+    /// Whether the file is a write history, or a segment of the first format.
+    pub fn opens_as_layout_2(self) -> bool {
+        self.name.ends_with(".history") || first_format::open(self, &Memory::new(1 << 20)).is_ok()
     }
 }
 

@@ -139,11 +139,6 @@ impl Store {
         self.files.remove_strays()
     }
 
-    /// Whether [`SEGMENTS`] has any file of data, open or not.
-    pub fn has_any_file(&self) -> io::Result<bool> {
-        self.files.has_any()
-    }
-
     /// Whether the directory has more than an interrupted first start leaves.
     fn has_data(&self) -> Result<bool, StorageError> {
         if self.directory.join(UNCONVERTED).exists() || self.files.has_any()? {

@@ -9,7 +9,9 @@ use beam_testbed::output::succeeds;
 use beam_testbed::{Process, name};
 use beam_wire::message::view::KeyInterval;
 use futures::future::BoxFuture;
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -125,6 +127,14 @@ impl OldView {
         }
     }
 
+    fn assert_damaged(&self, lost: &str) {
+        match self.open(Failing::after(isize::MAX)) {
+            Err(OpenError::Storage { why, .. }) => assert!(why.is_damage(), "{lost}: {why}"),
+            other => panic!("without {lost}: {:?}", other.err()),
+        }
+        assert!(beam_migrate::is_due(&self.directory), "the old files are gone");
+    }
+
     /// Converts it without a fault, and returns a hash of all that it then has.
     fn content(&self) -> blake3::Hash {
         let snapshot = self.open(Failing::after(isize::MAX)).unwrap().snapshot();
@@ -188,4 +198,29 @@ fn a_cluster_that_is_killed_while_it_converts_has_all_facts() {
     SEGMENTS.assert_complete(&home, "latest");
     home.run_until_success(&["verify", "--scan"]).unwrap();
     cluster.stop().unwrap();
+}
+
+#[test]
+fn a_view_that_has_lost_a_file_is_damaged_and_keeps_its_others() {
+    let original = OldView::of(A26F149);
+    let keyspaces = (1..=11).map(|number| format!("facts/keyspaces/{number}/current"));
+    for lost in keyspaces.chain(["facts/version".into()]) {
+        let view = original.copy();
+        std::fs::remove_file(view.directory.join(&lost)).unwrap();
+        view.assert_damaged(&lost);
+    }
+}
+
+#[test]
+fn a_view_whose_journal_is_damaged_keeps_its_segments() {
+    for sample in [A26F149, SEGMENTS] {
+        let view = OldView::of(sample);
+        let segment = view.directory.join("segments/00000001.segment");
+        let had_segment = segment.exists();
+        let journal = File::options().write(true).open(view.directory.join("facts/0.jnl"));
+        journal.unwrap().write_all_at(&[0; 512], 0).unwrap();
+
+        view.assert_damaged("the start of the journal");
+        assert_eq!(segment.exists(), had_segment);
+    }
 }

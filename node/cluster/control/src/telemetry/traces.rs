@@ -118,6 +118,7 @@ impl Drop for Exporter {
 }
 
 /// The context in a `traceparent` header (W3C Trace Context). An invalid one is to be ignored.
+/// The propagator of OpenTelemetry would accept short ids and signs.
 pub fn parse_traceparent(header: &str) -> Option<TraceContext> {
     let parts: Vec<&str> = header.split('-').collect();
     let [version, trace, span, flags, ref more @ ..] = parts[..] else { return None };

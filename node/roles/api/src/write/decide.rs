@@ -64,7 +64,8 @@ pub(super) enum Next {
     Probe,
     /// Ask to go first, and then probe.
     GoFirst,
-    /// Only its fence kept the probe from committing: run the stages at the probe's version.
+    /// The probe, which tests whether the write would commit, had no conflict: run the stages at
+    /// the probe's version.
     Resume,
     /// Views have rejected the write at its fence, perhaps because of another write's priority
     /// entry: yield to that write, and run the stages at the version of the rejected entry.

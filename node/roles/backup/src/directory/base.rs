@@ -28,9 +28,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 /// databases other than `default`.
 pub const FORMAT: u32 = 3;
 
-/// The format of a base that has only `default`, so that earlier releases read it.
-const FORMAT_OF_DEFAULT: u32 = 2;
-
 /// All facts and all terms.
 pub const EVERYTHING: [Served; 2] = [
     Served { space: Space::Subject, range: Range::ALL },
@@ -198,7 +195,7 @@ impl Base {
     pub fn open(directory: &Path, cluster: &Name) -> Result<Base, ManifestError> {
         at(directory, private::create_directory(directory))?;
         let new = || BaseManifest {
-            format: FORMAT_OF_DEFAULT,
+            format: FORMAT,
             cluster: cluster.clone(),
             checkpoint: None,
             whole: None,
@@ -256,7 +253,7 @@ impl Base {
         };
         let mut state = self.state();
         // An older release may have begun this base.
-        state.manifest.format = state.manifest.format.max(FORMAT_OF_DEFAULT);
+        state.manifest.format = FORMAT;
         state.manifest.pieces.push(record);
         state.unlisted += 1;
         Ok(())

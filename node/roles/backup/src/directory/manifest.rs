@@ -15,9 +15,6 @@ use std::path::{Path, PathBuf};
 /// databases other than `default`, which earlier releases must not restore.
 pub const FORMAT: u32 = 2;
 
-/// The format of a backup until it has such an entry.
-const FORMAT_OF_DEFAULT: u32 = 1;
-
 const MANIFEST: &str = "manifest.json";
 const LOCK: &str = "lock";
 
@@ -118,13 +115,7 @@ pub(super) fn at<T>(path: &Path, result: io::Result<T>) -> Result<T, ManifestErr
 impl Manifest {
     /// The manifest of a new backup that begins at an entry.
     pub fn new(cluster: Name, first: LogIndex) -> Manifest {
-        Manifest {
-            format: FORMAT_OF_DEFAULT,
-            cluster,
-            epochs: Vec::new(),
-            first,
-            chunks: Vec::new(),
-        }
+        Manifest { format: FORMAT, cluster, epochs: Vec::new(), first, chunks: Vec::new() }
     }
 
     /// Reads the manifest of a directory; none if there is none.

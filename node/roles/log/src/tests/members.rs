@@ -63,7 +63,7 @@ fn cluster(drawing: &str) -> PlanInput {
 
 #[derive(goldenscript::Command)]
 enum Command {
-    /// See the top of this file.
+    /// The voters and learners, in the notation of the module's comment.
     Cluster(String),
     /// These datacenters are drained.
     Drained(Vec<String>),

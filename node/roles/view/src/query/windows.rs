@@ -234,9 +234,7 @@ fn overlap(window: &Window, summary: &Summary) -> Overlap {
     match summary.group {
         Group::Boxless if !window.has_boxless => Overlap::Nothing,
         Group::Boxless | Group::Always => Overlap::All,
-        Group::System(system) if system != window.system && !window.has_other_systems() => {
-            Overlap::Nothing
-        }
+        Group::System(system) if system != window.system && !window.has_boxless => Overlap::Nothing,
         Group::System(system) if system != window.system => Overlap::All,
         Group::System(_) if !boxes().any(|own| own.meets(&bounds)) => Overlap::Nothing,
         Group::System(_) if boxes().any(|own| own.contains(&bounds)) => Overlap::All,

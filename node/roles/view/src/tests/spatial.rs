@@ -45,10 +45,10 @@ impl Extent {
             window.boxes.iter().any(|bits| Bounds::from_bits(*bits).meets(&Bounds::around(own)))
         };
         match self {
-            Extent::Point(_) | Extent::Box(_) if window.system != 0 => window.has_other_systems(),
+            Extent::Point(_) | Extent::Box(_) if window.system != 0 => window.has_boxless,
             Extent::Point([x, y]) => meets([x, y, x, y]),
             Extent::Box(own) => meets(own),
-            Extent::OtherSystem => window.has_other_systems(),
+            Extent::OtherSystem => window.has_boxless,
             Extent::Boxless => window.has_boxless,
         }
     }
@@ -95,8 +95,7 @@ fn window(chance: &mut StdRng) -> Window {
         Bounds::around([x, y, x + size, y + size]).to_bits()
     };
     let boxes = (0..count).map(&mut bounds).collect();
-    // The last key is one of release 0.2.0.
-    let system = [0, 0, 0, 0, 0, 0, 1, u64::MAX][chance.random_range(0..8)];
+    let system = [0, 0, 0, 0, 0, 0, 1, 1][chance.random_range(0..8)];
     Window { system, boxes, has_boxless: chance.random_ratio(1, 4) }
 }
 

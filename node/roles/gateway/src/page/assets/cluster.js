@@ -82,7 +82,7 @@ function isAbout(node) {
   return ({ cause }) => cause.node === node || cause.nodes?.includes(node);
 }
 
-/** The status needs an api node, and those of earlier releases say nothing of the others. */
+/** The status needs an api node, so it cannot report that all of them are down. */
 function apiFindings(nodes) {
   const apis = nodes.filter(({ roles }) => roles.includes("api"));
   const down = apis.filter(({ up }) => !up);
