@@ -25,7 +25,7 @@ use std::{fs, io};
 
 type Result<T, E = StorageError> = std::result::Result<T, E>;
 
-/// The facts of one new segment. They take about 64 MiB of memory while it is written.
+/// The facts of one new segment. This bounds the memory of a conversion.
 const SEGMENT_FACTS: usize = 1 << 18;
 /// The bytes of the terms of one new segment.
 const SEGMENT_TERM_BYTES: usize = 32 << 20;
@@ -74,8 +74,8 @@ fn convert(store: &Store) -> Result<()> {
     meta.copy_to(store, &engine)
 }
 
-/// Removes the files of a killed conversion. Every file of layout 2 stays, because a damaged
-/// journal may show an older manifest, which does not name the last copy of some facts.
+/// Removes the files of a killed conversion. A file that opens as one of layout 2 stays even if the
+/// manifest does not name it, because a damaged journal may show an older manifest.
 fn remove_leftovers(store: &Store, meta: &Meta) -> Result<()> {
     let mut kept = Vec::from_iter(meta.manifest.files().map(|file| file.name.clone()));
     for entry in fs::read_dir(store.directory().join(SEGMENTS))? {

@@ -215,7 +215,7 @@ impl<'a> PendingWrite<'a> {
     }
 
     /// Appends a probe: an entry with the write's id and reads, whose fence never lets it commit.
-    /// Its verdict shows whether the write has a conflict or is a duplicate.
+    /// The probe's verdict shows whether the write has a conflict or is a duplicate.
     pub async fn probe(&mut self) -> Result<StepOutcome, CallError> {
         let PlannedWrite { epoch, id, reads, .. } = &self.write;
         let mut facts = Builder::new();

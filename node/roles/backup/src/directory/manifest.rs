@@ -11,8 +11,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// The newest format that this version reads. It differs from format 1 only in having entries about
-/// databases other than `default`, which earlier releases must not restore.
+/// The format that this version writes. Unlike format 1, it may have entries about databases other
+/// than `default`.
 pub const FORMAT: u32 = 2;
 
 const MANIFEST: &str = "manifest.json";

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A report with less progress than the known one is ignored, because it comes from a slower agent.
-/// It counts only once the known report is this old.
+/// Once the known report is this old, the slower report replaces it.
 const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 /// The most agents that are remembered for each backup: one in each datacenter, over many restarts.
 const WRITERS_MAX: usize = 32;
